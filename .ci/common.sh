@@ -7,7 +7,7 @@ tools=$(realpath -m "${CONTROLPLANE_TEST_TOOLS:-artifacts/tools}")
 install_tools() { .ci/install "$tools"; }
 
 use_tools() {
-  export KUBE_BIN=${KUBE_BIN:-$tools/kubernetes/bin} PATH=$PATH:$tools/kubectl:$tools/linters/bin
+  export KUBE_BIN=${KUBE_BIN:-$tools/kubernetes/bin} PATH=$tools/kubectl:$PATH:$tools/linters/bin
   export PATH=$PATH:$tools/oauth2-proxy/bin
   export CONTROLPLANE_TEST_PACKAGES=$tools/nuget CONTROLPLANE_TEST_PATRONI=$tools/patroni
 }
@@ -36,4 +36,23 @@ use_native() {
     echo "$hash" >"$directory/inputs.sha256"
   fi
   export CONTROLPLANE_TEST_BINARY=$directory/controlplane
+}
+
+# Sets RELEASE_BINARY_<COMMIT> unless it is set. Each release is built from git once, and kept with the tools.
+use_release() { # COMMIT
+  local variable=RELEASE_BINARY_$1 directory=$tools/releases/$1
+  [ -z "${!variable:-}" ] || return 0
+  mkdir -p "$tools/releases"
+  (
+    flock 9
+    [ ! -d "$directory" ] || exit 0
+    # Outside the checkout, whose MSBuild files would apply.
+    source=$(mktemp -d)
+    trap 'rm -rf "$source"' EXIT
+    rm -rf "$directory.new"
+    git archive "$1" | tar -x -C "$source" &&
+      dotnet build "$source/src/ControlPlane" -v quiet -p:RunAnalyzers=false -o "$directory.new" 9>&- &&
+      mv "$directory.new" "$directory"
+  ) 9>"$directory.lock" || return
+  export "$variable=$directory/controlplane"
 }

@@ -10,6 +10,7 @@ using ControlPlane.Benchmarks.Served;
 using ControlPlane.Benchmarks.Smoke;
 using ControlPlane.Benchmarks.Tables;
 using ControlPlane.Benchmarks.Versus;
+using ControlPlane.Benchmarks.Workloads;
 using ControlPlane.Harness;
 
 return await Arguments.RunAsync(async () => args switch
@@ -40,6 +41,10 @@ return await Arguments.RunAsync(async () => args switch
     ["idle-host", .. var words] => await IdleHostScenario.RunAsync(words),
     ["ingress", .. var words] => await IngressScenario.RunAsync(words),
     ["live", .. var words] => await LiveScenario.RunAsync(words),
+    ["logs", .. var words] => await LogScenario.RunAsync(words),
+    ["downloads", .. var words] => await DownloadScenario.RunAsync(words),
+    ["tasks", .. var words] => await TaskScenario.RunAsync(words),
+    ["pending", .. var words] => await PendingScenario.RunAsync(words),
     _ => RunMeasured(args),
 });
 

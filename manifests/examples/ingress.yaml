@@ -4,7 +4,7 @@ kind: Ingress
 metadata:
   name: greeter
 spec:
-  ingressClassName: nginx
+  ingressClassName: traefik
   rules:
   - host: greeter.example.com
     http:

@@ -1,9 +1,7 @@
-# The default class for Ingresses. Its controller must run in the cluster.
+# A class for the Ingresses of a third-party controller, which must run in the cluster.
 apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata:
-  name: nginx
-  annotations:
-    ingressclass.kubernetes.io/is-default-class: "true"
+  name: traefik
 spec:
-  controller: k8s.io/ingress-nginx
+  controller: traefik.io/ingress-controller

@@ -3,6 +3,7 @@ apiVersion: v1
 kind: LimitRange
 metadata:
   name: containers
+  namespace: example   # from namespace.yaml
 spec:
   limits:
   - type: Container

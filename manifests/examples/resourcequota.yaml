@@ -3,6 +3,7 @@ apiVersion: v1
 kind: ResourceQuota
 metadata:
   name: team
+  namespace: example   # from namespace.yaml
 spec:
   hard:
     pods: "20"

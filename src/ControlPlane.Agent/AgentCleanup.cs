@@ -2,6 +2,7 @@ using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Runtimes.Containers;

@@ -186,7 +186,8 @@ public sealed class AgentHost : IAsyncDisposable
     {
         var time = _options.Time;
         var logs = new LogHandler(_runner, _parts.Runtime, _parts.History, time);
-        var transfers = _parts.Volumes is { } volumes ? new VolumeTransfers(volumes, _options.Client, time) : null;
+        var transfers = _parts.Volumes is { } volumes
+            ? new VolumeTransfers(volumes, _parts.Results!, _options.Client, time) : null;
         var sessions = new SessionHandler(_runner, (_parts.Runtime as IHostRuntime)?.Access, time, transfers);
         List<string> nodes = [.. _parts.Nodes.Select(node => node.Name)];
         return new(CreateStreamSettings(_options), nodes, logs, sessions, _parts.Meter, _nodeStatus.SetGracePeriod);
@@ -204,6 +205,7 @@ public sealed class AgentHost : IAsyncDisposable
         {
             Volumes = () => _parts.ExternalVolumes?.Usage(),
             Network = _parts.Network,
+            Disk = _parts.Disk,
         },
         Time = options.Time,
         Random = options.Random,

@@ -157,6 +157,9 @@ public sealed record AgentOptions
     /// <summary>The total size of those logs. If null, it follows from the size of the disk.</summary>
     public long? LogRetentionBytes { get; init; }
 
+    /// <summary>The size of a namespace's job results from which its tasks wait. Null for 5% of the disk.</summary>
+    public long? JobResultsBytes { get; init; }
+
     /// <summary>
     /// The eviction thresholds. With less free memory or disk, the agent evicts pods that exceed their requests. If
     /// they are too low, the OOM killer runs or the disk fills before the agent's next check.

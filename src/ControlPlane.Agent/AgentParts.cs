@@ -3,6 +3,7 @@ using ControlPlane.Agent.History;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Results;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Agent.Volumes;
@@ -21,9 +22,13 @@ internal sealed record AgentParts(
 
     public ExternalVolumes? ExternalVolumes { get; init; }
 
+    public ResultStore? Results { get; init; }
+
     public HistorySearch? History { get; init; }
 
     public HostNetworking? Network { get; init; }
+
+    public DiskProbe? Disk { get; init; }
 
     public Func<NodePressure> Pressure { get; init; } = () => default;
 

@@ -1,7 +1,8 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Floating;
+using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Client;

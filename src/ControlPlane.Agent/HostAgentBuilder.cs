@@ -12,6 +12,8 @@ using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Reclaim;
+using ControlPlane.Agent.Results;
+using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Cri;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Agent.Streams;
@@ -44,6 +46,9 @@ internal sealed class HostAgentBuilder(
     private readonly TimeProvider _time = options.Time;
     private readonly ILogger _logger = options.Logger;
 
+    private ResultStore Results =>
+        field ??= new(_data, options.JobResultsBytes ?? new DriveInfo(_data).TotalSize / 20, _time);
+
     public AgentParts Build(DeadlineQueue deadlines)
     {
         TenantDirectories.Protect(_data);
@@ -61,17 +66,21 @@ internal sealed class HostAgentBuilder(
         // Before the runner, which reports the runs that ended while the agent was down.
         var history = new HistoryStore(_data);
         var retention = components.Add(CreateLogRetention(host, history));
+        var results = components.Add(new ResultRetention(Results, tasks));
         var runner = AddPodRunner(host, runtime, node, deadlines);
         retention.Pods = runner;
         runner.OnCommitted += retention.Observe;
+        runner.OnEnding = results.Observe;
         var meter = components.Add(new ProcessMeter(runner, runtime, name, tasks, _time));
         AddFeatures(host, runtime, runner, meter, retention, history);
         return new([node], runtime, runner, host.Journal, meter, host.Servers)
         {
             Volumes = new VolumeDirectories(_data),
+            Results = Results,
             ExternalVolumes = host.Volumes,
             History = new HistorySearch(history, retention.LogsOf, _time),
             Network = host.Network,
+            Disk = components.Add(new DiskProbe(_data, tasks, _time)),
             Pressure = () => NodePressure.Of(_data) with
             {
                 Limitations = runtime.Limitations,
@@ -151,7 +160,7 @@ internal sealed class HostAgentBuilder(
         components.Add(new RevocableReporter(_client, name, reclaim.ReadOffer, tasks, _time, _logger));
         components.Add(
             new EvictionManager(runner, meter, retention, _data, options.FreeMinBytes, tasks, _time, _logger));
-        components.Add(new StorageLimitMonitor(runner, runtime, _data, _time, tasks));
+        components.Add(new StorageLimitMonitor(runner, runtime, _data, _time, tasks) { Results = Results });
         components.Add(
             new VolumeRefresher(runner, _client, _data, host.Sources, host.Info.Read, host.Journal, tasks, _time));
     }
@@ -236,6 +245,7 @@ internal sealed class HostAgentBuilder(
         return new(_data, host.Sources, interfaces, host.Journal, host.Volumes)
         {
             Devices = new DeviceAllocator(_data, host.Devices, _time),
+            Results = Results,
             HasDeviceCgroup = options.Runtime == AgentRuntime.Oci,
         };
     }
@@ -271,6 +281,11 @@ internal sealed class HostAgentBuilder(
             AgentRuntime.Auto => ImageUse.WherePossible,
             _ => ImageUse.Never,
         };
+        if (use != ImageUse.Never && AppArmorProfile.EnsureLoaded() is { } problem)
+        {
+            _logger.LogWarning("the host's AppArmor profiles may confine programs in images: {Problem}", problem);
+        }
+
         var choice = new RuntimeChoice(use, new Lazy<string?>(ContainerSupport.UnsupportedReason));
         var images = new PodImages(puller, host.Sources, host.Journal, _time);
         return new NativeContainers(choice, store, images, host.Journal);

@@ -10,6 +10,14 @@ public static class Rootless
 {
     private static readonly string[] UnshareOptions = ["--user", "--map-root-user", "--mount", "--propagation=slave"];
 
+    // Ubuntu's, Debian's and the upstream kernel's.
+    private static readonly (string Sysctl, string Denying, string Allowing)[] Restrictions =
+    [
+        ("kernel.apparmor_restrict_unprivileged_userns", "1", "0"),
+        ("kernel.unprivileged_userns_clone", "0", "1"),
+        ("user.max_user_namespaces", "0", "15000"),
+    ];
+
     /// <summary>Whether this process lacks root on the host, regardless of whether it is in a user namespace.</summary>
     public static bool IsActive => Native.EffectiveUserId() != 0 || UserNamespace.IsRootless;
 
@@ -32,8 +40,7 @@ public static class Rootless
             trial.WaitForExit();
             if (trial.ExitCode != 0)
             {
-                return $"this host does not allow user namespaces ({error}); see the sysctls "
-                    + "user.max_user_namespaces and kernel.apparmor_restrict_unprivileged_userns";
+                return $"this host does not allow user namespaces ({error}). {RemedyFor(ReadSysctl)}";
             }
         }
 
@@ -67,5 +74,28 @@ public static class Rootless
         }
 
         return lines;
+    }
+
+    /// <summary>Returns the command that lifts this host's restriction of user namespaces.</summary>
+    /// <param name="readSysctl">Returns null for one that this kernel lacks.</param>
+    internal static string RemedyFor(Func<string, string?> readSysctl)
+    {
+        var settings = Restrictions.Where(one => readSysctl(one.Sysctl) == one.Denying)
+            .Select(one => $"{one.Sysctl}={one.Allowing}").ToList();
+        if (settings.Count == 0) return "Run `sudo controlplane dev` instead; a container must also be privileged";
+        return $"Allow them until the next boot with `sudo sysctl -w {string.Join(' ', settings)}`, or run "
+            + "`sudo controlplane dev`";
+    }
+
+    private static string? ReadSysctl(string name)
+    {
+        try
+        {
+            return File.ReadAllText($"/proc/sys/{name.Replace('.', '/')}").Trim();
+        }
+        catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
     }
 }

@@ -37,9 +37,10 @@ internal sealed record ApplyMode(bool IsServerSide = false, bool ForceConflicts 
 internal sealed partial class Applier(
     IResourceClient client, ServedResources resources, string @namespace, bool isDryRun = false)
 {
-    // A status update can race with any one attempt. Five conflicts in a row mean that another client is writing the
-    // object.
-    private const int ConflictsMax = 5;
+    // A rollout writes its status many times in a row, and each write can race with one attempt.
+    private const int ConflictsMax = 30;
+
+    private static readonly TimeSpan ConflictPause = TimeSpan.FromMilliseconds(20);
 
     // Server-populated fields in exported manifests. They describe the source object, possibly in another cluster.
     private static readonly ImmutableArray<string> ServerFields =
@@ -86,7 +87,7 @@ internal sealed partial class Applier(
             var annotated = WithoutServerFields(LastApplied.Annotate(body))!;
             return await client.RetryOnConflictAsync(
                 key, current => ApplyOnClientAsync(key, annotated, current, cancellationToken), cancellationToken,
-                ConflictsMax);
+                ConflictsMax, ConflictPause);
         }
         catch (ApiException rejection)
         {

@@ -26,16 +26,18 @@ internal sealed record ManifestItem(JsonObject Body, ManifestDocument Document)
 /// <summary>Reads the files and directories given with <c>-f</c>.</summary>
 internal static class Manifests
 {
+    private const int FileSizeMaxBytes = 128 << 20;
+
     private static readonly string[] Extensions = [".yaml", ".yml", ".json"];
 
     /// <summary>Reads all objects, with files in name order and lists flattened.</summary>
     /// <param name="paths">
-    /// Files, directories (not searched recursively), or <c>-</c> for <paramref name="input"/>.
+    /// Files, directories, or <c>-</c> for <paramref name="input"/>.
     /// </param>
     /// <exception cref="ManifestException">A file is malformed, or an object lacks a required field.</exception>
     /// <exception cref="UserException">A path does not exist or contains no objects.</exception>
     public static async Task<IReadOnlyList<ManifestItem>> ReadAsync(
-        IEnumerable<string> paths, TextReader input, CancellationToken cancellationToken)
+        IEnumerable<string> paths, TextReader input, CancellationToken cancellationToken, bool isRecursive = false)
     {
         var manifests = new List<ManifestItem>();
         foreach (var path in paths)
@@ -46,9 +48,9 @@ internal static class Manifests
                 continue;
             }
 
-            foreach (var file in FilesOf(path))
+            foreach (var file in FilesOf(path, isRecursive))
             {
-                Collect(YamlDocuments.Read(await File.ReadAllBytesAsync(file, cancellationToken), file), manifests);
+                Collect(YamlDocuments.Read(BoundedInput.ReadBytes(file, FileSizeMaxBytes), file), manifests);
             }
         }
 
@@ -85,12 +87,15 @@ internal static class Manifests
         });
 
     /// <summary>Returns the quick-start manifests that are embedded in the binary.</summary>
-    public static IReadOnlyList<ManifestItem> Demo()
+    public static IReadOnlyList<ManifestItem> Demo() => Embedded("demo.yaml");
+
+    /// <summary>Returns the manifests of a file that the project embeds under this name.</summary>
+    public static IReadOnlyList<ManifestItem> Embedded(string name)
     {
-        using var stream = typeof(Manifests).Assembly.GetManifestResourceStream("demo.yaml")!;
+        using var stream = typeof(Manifests).Assembly.GetManifestResourceStream(name)!;
         using var reader = new StreamReader(stream);
         var manifests = new List<ManifestItem>();
-        Collect(YamlDocuments.Read(reader.ReadToEnd(), "demo.yaml"), manifests);
+        Collect(YamlDocuments.Read(reader.ReadToEnd(), name), manifests);
         return manifests;
     }
 
@@ -102,19 +107,30 @@ internal static class Manifests
             return Encoding.UTF8.GetBytes(await input.ReadToEndAsync(cancellationToken));
         }
 
-        using var bytes = new MemoryStream();
-        await reader.BaseStream.CopyToAsync(bytes, cancellationToken);
-        return bytes.ToArray();
+        // A read of the console ignores cancellation.
+        var reading = Task.Run(
+            () => BoundedInput.ReadBytes(reader.BaseStream, "standard input", FileSizeMaxBytes), cancellationToken);
+        return await reading.WaitAsync(cancellationToken);
     }
 
-    private static IEnumerable<string> FilesOf(string path)
+    private static IEnumerable<string> FilesOf(string path, bool isRecursive)
     {
         if (File.Exists(path)) return [path];
         if (!Directory.Exists(path)) throw new UserException($"the path \"{path}\" does not exist");
-        var files = Directory.EnumerateFiles(path)
+        var files = Walk(path, isRecursive)
             .Where(file => Extensions.Contains(Path.GetExtension(file))).Order(StringComparer.Ordinal).ToList();
         return files.Count > 0 ? files
             : throw new UserException($"no {string.Join(", ", Extensions)} files in \"{path}\"");
+    }
+
+    // Like kubectl, it follows no link to a directory, which could form a cycle.
+    private static IEnumerable<string> Walk(string directory, bool isRecursive)
+    {
+        var files = Directory.EnumerateFiles(directory);
+        if (!isRecursive) return files;
+        var children = Directory.EnumerateDirectories(directory)
+            .Where(child => new DirectoryInfo(child).LinkTarget is null);
+        return files.Concat(children.SelectMany(child => Walk(child, isRecursive)));
     }
 
     private static void Collect(IReadOnlyList<ManifestDocument> documents, List<ManifestItem> manifests)

@@ -9,6 +9,8 @@ namespace ControlPlane.Cli;
 /// <summary>Opens WebSockets to a server.</summary>
 internal static class ApiSockets
 {
+    private static readonly TimeSpan UpgradeTimeout = TimeSpan.FromMinutes(1);
+
     public static async Task<WebSocket> ConnectAsync(ClientConfig config, Uri address, TimeSpan connectTimeout,
         Action<ClientWebSocketOptions> configure, CancellationToken cancellationToken)
     {
@@ -23,10 +25,18 @@ internal static class ApiSockets
         socket.Options.KeepAliveInterval = TimeSpan.FromSeconds(15);
         configure(socket.Options);
         if (config.BearerToken is { } token) socket.Options.SetRequestHeader("Authorization", $"Bearer {token()}");
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(connectTimeout + UpgradeTimeout);
         try
         {
-            await socket.ConnectAsync(address, http, cancellationToken);
+            await socket.ConnectAsync(address, http, deadline.Token);
             return socket;
+        }
+        catch (OperationCanceledException)
+            when (deadline.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
+        {
+            socket.Dispose();
+            throw new WebSocketException($"{address.GetLeftPart(UriPartial.Path)} did not respond; check the server");
         }
         catch
         {

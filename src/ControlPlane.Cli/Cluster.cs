@@ -14,7 +14,9 @@ internal sealed class Cluster : IDisposable
     /// <param name="contextOf">
     /// Returns the kubeconfig context of a server, for a hint to kubectl users. Optional.
     /// </param>
-    public Cluster(ClientConfig config, string? @namespace, Terminal terminal, Func<Uri, string?>? contextOf = null)
+    /// <param name="requestTimeout">See <see cref="ResponseGuard"/>.</param>
+    public Cluster(ClientConfig config, string? @namespace, Terminal terminal, Func<Uri, string?>? contextOf = null,
+        TimeSpan? requestTimeout = null)
     {
         var hinted = config.Servers[0];
         Namespace = string.IsNullOrEmpty(@namespace) ? config.Namespace : @namespace;
@@ -32,6 +34,7 @@ internal sealed class Cluster : IDisposable
                     + $"config use-context {context}");
             },
             OnWarning = Warnings.Print,
+            Guard = new(requestTimeout),
         };
         Client = new(Connection);
         Discovery = new(Connection);

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using ControlPlane.Api.Errors;
 using ControlPlane.Platform;
 
@@ -6,6 +7,8 @@ namespace ControlPlane.Cli;
 /// <summary>Formats errors for users.</summary>
 internal static class ErrorFormatter
 {
+    public const string StackTraceVariable = "CONTROLPLANE_STACK_TRACE";
+
     /// <summary>
     /// Formats a status as <c>Error from server (NotFound): …</c>, like kubectl, and adds a next step if the server
     /// gives none.
@@ -30,6 +33,20 @@ internal static class ErrorFormatter
 
         return $"{error}\nOther managers own these fields. Remove them from the manifest, set them to their current "
             + $"values, or take them over with --force-conflicts";
+    }
+
+    /// <summary>Formats an exception that no command expects, without its stack.</summary>
+    public static PrintableText OfUnexpected(Exception failure)
+    {
+        var message = failure.Message.TrimEnd('.');
+        if (failure is JsonException)
+        {
+            return $"error: a response or a file is not the expected JSON: {message}; check that the kubeconfig's "
+                + $"server is the cluster's API";
+        }
+
+        return $"error: unexpected {failure.GetType().Name}: {message}; check the input and the kubeconfig's server. "
+            + $"If both are right, this is a bug: run it again with {StackTraceVariable}=1, and report the output";
     }
 
     /// <summary>Formats the failure of a command as <c>error: …</c>.</summary>

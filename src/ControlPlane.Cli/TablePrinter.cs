@@ -15,6 +15,9 @@ internal sealed class TablePrinter(
     private List<(int Index, string Name)> _columns = [];
     private bool _hasHeaders;
 
+    /// <summary>Longer lines are cut, and end with an ellipsis. Null for no limit.</summary>
+    public int? LineLengthMax { get; init; }
+
     /// <summary>Prints the rows of a Table document, preceded by the headers on the first call.</summary>
     public void Print(JsonObject table)
     {
@@ -54,8 +57,10 @@ internal sealed class TablePrinter(
 
         foreach (var row in rows)
         {
-            output.WriteLine(string.Join(
-                "   ", row.Select((cell, i) => i == row.Count - 1 ? cell : cell.PadRight(_widths[i]))).TrimEnd());
+            var line = string.Join(
+                "   ", row.Select((cell, i) => i == row.Count - 1 ? cell : cell.PadRight(_widths[i]))).TrimEnd();
+            if (LineLengthMax is { } lengthMax && line.Length > lengthMax) line = line[..(lengthMax - 1)] + "…";
+            output.WriteLine(line);
         }
     }
 

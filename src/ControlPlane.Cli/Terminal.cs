@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Platform;
@@ -104,6 +106,24 @@ internal sealed class Terminal(TextWriter @out,
     /// <summary>Prints documents without loss, separated by <c>---</c>. YAML has its own escapes.</summary>
     public void WriteYaml(IEnumerable<JsonNode?> documents, bool sortKeys = false) => Out.Unescaped.Write(
         string.Join("---\n", documents.Select(document => YamlDocuments.Write(document, sortKeys))));
+
+    /// <summary>Prints lines of a log unchanged. The console's writer takes a system call per 256 bytes.</summary>
+    public void WriteLog(string lines)
+    {
+        if (OpenOutStream is null)
+        {
+            Out.Unescaped.Write(lines);
+            return;
+        }
+
+        using var output = OpenOutStream();
+        var bytes = ArrayPool<byte>.Shared.Rent(Encoding.UTF8.GetMaxByteCount(lines.Length));
+        var count = Encoding.UTF8.GetBytes(lines, bytes);
+
+        // A synchronized writer locks itself, so no other line gets in between.
+        lock (Out.Unescaped) output.Write(bytes, 0, count);
+        ArrayPool<byte>.Shared.Return(bytes);
+    }
 
     /// <summary>Copies a container's log to standard output unchanged, as it arrives.</summary>
     public async Task CopyLogAsync(Stream log, CancellationToken cancellationToken)

@@ -26,16 +26,21 @@ internal static class ResourceClientExtensions
         }
     }
 
+    /// <summary>Reads the cluster's settings.</summary>
+    public static async Task<ClusterSettings> GetSettingsAsync(
+        this IResourceClient client, CancellationToken cancellationToken) =>
+        ClusterSettings.Of(await client.FindAsync<ConfigMap>(ClusterFeature.Key, cancellationToken));
+
     /// <summary>Reads a feature's switch.</summary>
     public static async Task<bool> IsEnabledAsync(
         this IResourceClient client, ClusterFeature feature, CancellationToken cancellationToken)
     {
         try
         {
-            var switches = await client.GetAsync(ClusterFeature.Key, cancellationToken);
-            return feature.IsEnabledIn(switches.As<ConfigMap>());
+            var settings = await client.GetSettingsAsync(cancellationToken);
+            return settings.IsEnabled(feature);
         }
-        catch (ApiException absent) when (absent.Status.Code is 404 or 403)
+        catch (ApiException denied) when (denied.Status.Code == 403)
         {
             // Servers of older releases return 403 to agents.
             return false;

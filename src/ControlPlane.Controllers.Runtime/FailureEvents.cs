@@ -16,7 +16,7 @@ internal static class FailureEvents
         if (key.Resource is { Custom: null, Kind.Kind: "Event" }) return;
         events.Record(controller, new(
             key, uid, null, "Warning", "ReconcileFailed",
-            $"{controller} failed to reconcile this object: {error.Message}"));
+            $"{controller} failed to reconcile this object: {ExceptionSite.Describe(error)}"));
     }
 
     /// <summary>Logs a problem of an object as a warning, and records it as an event.</summary>

@@ -1,5 +1,4 @@
 using System.Text;
-using ControlPlane.Api.Errors;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Live;
@@ -17,7 +16,7 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.Dashboard;
 
 /// <summary>
-/// The dashboard's HTTP routes. Every page is an empty shell whose content is streamed from <c>/live</c>, which returns
+/// The dashboard's HTTP routes. Every page is an empty shell whose content is streamed from the hub, which returns
 /// 401 without a session, and shows only what the session's user may read.
 /// </summary>
 public static class DashboardEndpoints
@@ -25,9 +24,11 @@ public static class DashboardEndpoints
     // A ticket carries its user's name and groups. Kestrel's limit for all headers, and so for a session, is 32 KiB.
     private const int TicketLengthMax = 16 * 1024;
 
+    /// <summary>Adds the services that <see cref="MapDashboard"/> needs.</summary>
+    public static void AddDashboard(this IServiceCollection services) => PageHubEndpoint.AddServices(services);
+
     /// <summary>
-    /// Maps the pages, <c>/live</c>, <c>/log</c>, <c>/home</c>, <c>/do</c>, <c>/login</c>, <c>/logout</c>, the assets
-    /// and <see cref="ToolEndpoints"/>, for which the server must accept WebSockets.
+    /// Maps the pages, their streams, the actions, the login and the assets. The server must accept WebSockets.
     /// </summary>
     /// <param name="login">Validates login links and sessions.</param>
     /// <param name="stopping">Cancels watches and live connections.</param>
@@ -37,17 +38,17 @@ public static class DashboardEndpoints
         var logging = routes.ServiceProvider.GetRequiredService<ILoggerFactory>();
         var tasks = new TaskSupervisor(logging.CreateLogger("dashboard"), time);
         stopping.Register(() => tasks.CancelAsync());
-        var cluster = new ClusterWatch(sources.Client, sources.Kinds, sources.Server, time, tasks);
+        var cluster = sources.Watch ?? new ClusterWatch(sources.Client, sources.Kinds, sources.Server, time, tasks);
         var renderer = new PageRenderer(routes.ServiceProvider, logging, time);
         var revisions = TrackRevisions(sources, time, stopping);
         var history = new ObjectHistory(sources, revisions, time);
         var usage = new UsageSampler(sources.Client, sources.UsageHistory, time, stopping);
-        var pages = new PageStream(cluster, revisions, new(sources, history, revisions, usage, time), renderer, time);
+        var pages = new PageStream(cluster, revisions, new(sources, history, usage, time), renderer, time);
         // Runs until shutdown. A failure can be ignored here, because the first visitor gets the same error.
         _ = pages.WarmUpAsync(PageView.Find("/", sources.Kinds())!, stopping);
-        var logs = new WorkloadLog(cluster, sources.Logs, time);
         var actions = new ActionEndpoint(new(cluster, history, sources, time, stopping));
-        routes.MapTools(sources, login, time, stopping);
+        routes.Map("/shell", new ShellEndpoint(sources, login, time, stopping).ServeAsync);
+        routes.MapPost("/manifests", new ApplyEndpoint(sources, login).ServeAsync);
         MapShells(routes, sources, renderer);
         MapLogin(routes, login);
         routes.MapPost("/do", async context =>
@@ -58,55 +59,11 @@ public static class DashboardEndpoints
             await cluster.WhenListedAsync(context.RequestAborted);
             await actions.ServeAsync(context, session.User, sources.Kinds());
         });
-        MapStream("/live", pages.SendAsync);
-        MapStream("/log", (context, view, session, cancellationToken) => view switch
-        {
-            { App: not null } => new AppLogStream(context, view, session, time).SendAsync(cancellationToken),
-            { About: not null } => logs.SendAsync(context, view, session, cancellationToken),
-            _ => null,
-        });
-        MapStream("/home", (context, _, session, cancellationToken) =>
-            context.Response.WriteAsync(HomeOf(session.User, cluster.Snapshot()), cancellationToken));
-        MapAssets(routes);
+        var streams = new StreamRouter(cluster, pages, sources, login, time, stopping);
+        foreach (var path in StreamRouter.Paths) routes.MapGet(path, context => streams.ServeAsync(context, path));
+        PageHubEndpoint.Map(routes, new(streams, sources, login, time));
+        routes.MapAssets();
         return routes;
-
-        // The "at" parameter holds the address of the stream's page. The callback returns null if the page has no such
-        // stream.
-        void MapStream(string path, Func<HttpContext, PageView, DashboardSession, CancellationToken, Task?> send) =>
-            routes.MapGet(path, async context =>
-            {
-                SecurityHeaders.Add(context);
-                using var session = await DashboardSession.OpenAsync(context, login, sources);
-                if (session is null) return;
-                using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
-                try
-                {
-                    await cluster.WhenListedAsync(linked.Token);
-                    var address = context.Request.Query["at"].FirstOrDefault() ?? "/";
-                    var view = PageView.Find(address, sources.Kinds());
-                    var sending = view is null ? null : send(context, view, session, linked.Token);
-                    if (sending is null) context.Response.StatusCode = StatusCodes.Status404NotFound;
-                    else await sending;
-                }
-                catch (ApiException rejection)
-                {
-                    // No permission, no leader, or the revision was just compacted. The page retries.
-                    if (!context.Response.HasStarted) context.Response.StatusCode = rejection.Status.Code;
-                }
-                catch (OperationCanceledException)
-                {
-                    // The browser disconnected, or the server is shutting down.
-                }
-            });
-    }
-
-    // The first page. Whoever sees nodes, or any workload besides apps, needs the overview.
-    private static string HomeOf(IDashboardUser user, ClusterSnapshot cluster)
-    {
-        var visible = new VisibleCluster(user).Of(cluster);
-        var hasOnlyApps = visible is { Nodes: [], Workloads: [_, ..] }
-            && visible.Workloads.All(one => one.Item.Metadata.Labels?.ContainsKey(AppKey.Label) == true);
-        return hasOnlyApps ? "/apps" : "/";
     }
 
     // Samples the store's revision every second, so that a page can show the cluster at an earlier time.
@@ -162,32 +119,5 @@ public static class DashboardEndpoints
             context.Response.StatusCode = StatusCodes.Status204NoContent;
             return Task.CompletedTask;
         });
-    }
-
-    private static void MapAssets(IEndpointRouteBuilder routes)
-    {
-        foreach (var (name, type) in new[]
-        {
-            ("dashboard.css", "text/css; charset=utf-8"), ("dashboard.js", "text/javascript; charset=utf-8"),
-            ("dashboard.svg", "image/svg+xml"),
-        })
-        {
-            var bytes = Asset(name);
-            routes.MapGet("/" + name, async context =>
-            {
-                SecurityHeaders.Add(context);
-                context.Response.ContentType = type;
-                await context.Response.Body.WriteAsync(bytes, context.RequestAborted);
-            });
-        }
-    }
-
-    private static byte[] Asset(string name)
-    {
-        using var stream = typeof(DashboardEndpoints).Assembly.GetManifestResourceStream(name);
-        Invariant.That(stream is not null);
-        using var memory = new MemoryStream();
-        stream.CopyTo(memory);
-        return memory.ToArray();
     }
 }

@@ -8,6 +8,11 @@ namespace ControlPlane.Images;
 /// bzip2 are decompressed.</summary>
 internal static class ArchiveInput
 {
+    private const int TarChecksumOffset = 148;
+
+    // Shorter input is left to the archive's reader, which has more specific errors.
+    private const int UncheckedBytes = 1 << 20;
+
     /// <param name="input">Ownership passes to this method.</param>
     /// <exception cref="InvalidDataException">The input cannot be decompressed.</exception>
     public static async Task<FileStream> OpenAsync(
@@ -18,13 +23,7 @@ internal static class ArchiveInput
             await using (input) file = await SpoolAsync(input, newFile, cancellationToken);
         }
 
-        // .NET supports neither format, so run the external tool, as Docker does for xz.
-        var tool = Decompression.Peek(file) switch
-        {
-            [0xfd, 0x37, 0x7a, 0x58, 0x5a, 0] => "xz",
-            [0x42, 0x5a, 0x68, >= 0x31 and <= 0x39, 0x31 or 0x17, _] => "bzip2",
-            _ => null,
-        };
+        var tool = ToolFor(file);
         var plain = Decompression.Open(file);
         if (plain == file && tool is null) return file;
         await using (plain)
@@ -32,6 +31,28 @@ internal static class ArchiveInput
             return tool is null ? await SpoolAsync(plain, newFile, cancellationToken)
                 : await DecompressWithAsync(tool, file, newFile, cancellationToken);
         }
+    }
+
+    // .NET supports neither format, so run the external tool, as Docker does for xz.
+    private static string? ToolFor(FileStream file) => Decompression.Peek(file) switch
+    {
+        [0xfd, 0x37, 0x7a, 0x58, 0x5a, 0] => "xz",
+        [0x42, 0x5a, 0x68, >= 0x31 and <= 0x39, 0x31 or 0x17, _] => "bzip2",
+        _ => null,
+    };
+
+    // Other input may be endless, and would fill the disk.
+    private static void RequireArchive(FileStream file)
+    {
+        file.Position = 0;
+        var isCompressed = Decompression.SuffixOf(file).Length > 0 || ToolFor(file) is not null;
+        Span<byte> checksum = stackalloc byte[8];
+        file.Position = TarChecksumOffset;
+        file.ReadExactly(checksum);
+        file.Position = file.Length;
+        var digits = checksum.Trim("\0 "u8);
+        var isTar = !digits.IsEmpty && !digits.ContainsAnyExceptInRange((byte)'0', (byte)'7');
+        if (!isCompressed && !isTar) throw new InvalidDataException("it is not a tar file");
     }
 
     private static async Task<FileStream> SpoolAsync(
@@ -44,6 +65,7 @@ internal static class ArchiveInput
             while (Decompression.Read(from, buffer) is var count and > 0)
             {
                 await file.WriteAsync(buffer.AsMemory(0, count), cancellationToken);
+                if (file.Position >= UncheckedBytes && file.Position - count < UncheckedBytes) RequireArchive(file);
             }
 
             file.Position = 0;

@@ -121,6 +121,7 @@ internal sealed class Importer(Func<string, string?> environment)
             if (document.Unread.ToList() is [_, ..] paths) document.Warn($"left out: {string.Join(", ", paths)}");
         }
 
+        Warnings.AddRange(_documents.SelectMany(document => document.Losses ?? []));
         return _manifests.Values.Select(entry => JsonNode.Parse(entry.Manifest)!.AsObject());
     }
 

@@ -37,8 +37,9 @@ internal sealed class ClaimWatches
         {
             if (!_isStale) return _claims;
             _isStale = false;
-            _claims = IngressClaims.Of(BuiltInIngress.Select(_ingresses.Views<IngressView>(), Classes),
-                _features.Views<ConfigMap>().FirstOrDefault(), _namespaces.Views<Namespace>(), _records.Views<Lease>());
+            var settings = _features.Settings();
+            _claims = IngressClaims.Of(BuiltInIngress.Select(_ingresses.Views<IngressView>(), Classes, settings),
+                settings, _namespaces.Views<Namespace>(), _records.Views<Lease>());
             AcmeHosts = AcmeSettings.Of(Classes) is null ? []
                 : AcmeHost.Select(_claims, _namespaces.Views<Namespace>());
             return _claims;

@@ -1,6 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.IngressProxy.Certificates;
+using ControlPlane.IngressProxy.Messages;
+using ControlPlane.IngressProxy.Routing;
+using ControlPlane.IngressProxy.Rules;
+using ControlPlane.IngressProxy.Traffic;
+using ControlPlane.IngressProxy.Upstreams;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
@@ -38,7 +44,7 @@ internal sealed class IngressForwarder : IDisposable
     /// <summary>The current routing table. Requests in flight are not affected when it is replaced.</summary>
     public IngressRoutes Routes { get; set; } = new(IngressClaims.ByAge([]), [], []);
 
-    public ForwardedHeaders Forwarded { get; set; } = new([]);
+    public ForwardedHeaders Forwarded { get; set; } = new([], []);
 
     public TrafficMeter Traffic { get; }
 
@@ -47,6 +53,8 @@ internal sealed class IngressForwarder : IDisposable
     public RuleEvaluator Rules { get; }
 
     public AcmeResponder? Acme { get; init; }
+
+    public bool IsTcpBalancer(IPAddress peer) => Forwarded.IsTcpBalancer(peer);
 
     public async Task HandleAsync(HttpContext context)
     {
@@ -99,7 +107,7 @@ internal sealed class IngressForwarder : IDisposable
     {
         var routes = Routes;
         var match = routes.Match(authority.Host, request.Target);
-        return match.Policies is null && match.Route?.Routing is null
+        return match.Policies is null && match.Route is null or { Routing: null, Messages: null }
             ? ForwardAsync(context, request, routes, match.Route)
             : ApplyRulesAsync(context, request, routes, match, new(context, request, authority));
     }

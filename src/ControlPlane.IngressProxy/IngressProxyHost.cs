@@ -18,6 +18,10 @@ using ControlPlane.Api.Views;
 using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
+using ControlPlane.IngressProxy.Certificates;
+using ControlPlane.IngressProxy.Listeners;
+using ControlPlane.IngressProxy.Messages;
+using ControlPlane.IngressProxy.Traffic;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
@@ -63,8 +67,12 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         _forwarder.Rules.HttpsPort = HttpsPort;
         _health = new(time);
         var handler = _health.Before(_forwarder.HandleAsync);
-        _http = new(handler, null, time) { Inherit = InheritAsync };
-        _https = new(handler, CertificateFor, time) { Inherit = InheritAsync };
+        _http = new(handler, null, time) { Inherit = InheritAsync, IsTcpBalancer = _forwarder.IsTcpBalancer };
+        _https = new(handler, CertificateFor, time)
+        {
+            Inherit = InheritAsync,
+            IsTcpBalancer = _forwarder.IsTcpBalancer,
+        };
     }
 
     /// <summary>Receives the lines of <see cref="AppRecorder"/>.</summary>

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Views;
 using ControlPlane.Client;
+using ControlPlane.IngressProxy.Upstreams;
 using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 

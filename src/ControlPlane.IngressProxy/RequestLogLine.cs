@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using ControlPlane.IngressProxy.Upstreams;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.IngressProxy;

@@ -5,6 +5,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Runtime.Plugins;
 
 namespace ControlPlane.Plugin;
@@ -98,7 +99,8 @@ internal sealed class AdmissionHandlers
             if (!isMutating)
             {
                 log.WriteLine($"admission of {wanted.Kind} {request.Text("name")} failed: {error}");
-                Deny(500, "InternalError", $"the plug-in threw {error.GetType().Name}: {error.Message}");
+                var site = ExceptionSite.Find(error) is { } line ? $" at {line}" : "";
+                Deny(500, "InternalError", $"the plug-in threw {error.GetType().Name}{site}: {error.Message}");
             }
         }
 

@@ -5,6 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Logging;
+using ControlPlane.Controllers.Runtime;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugin;
@@ -52,7 +53,8 @@ public static class Plugin
         {
             return 0;
         }
-        catch (Exception error) when (error is KubeConfigException or ApiException or ArgumentException)
+        catch (Exception error) when (error is KubeConfigException or ApiException or ArgumentException
+            && ExceptionSite.Find(error) is null)
         {
             Console.Error.WriteLine($"error: {error.Message}");
             return 1;

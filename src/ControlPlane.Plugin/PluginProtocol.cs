@@ -17,7 +17,7 @@ public static class PluginProtocol
 
     /// <summary>
     /// The prefix of a metrics line on standard output. The rest of the line is JSON with <c>objects</c>,
-    /// <c>errors</c>, <c>lastError</c>, <c>setAside</c>, <c>heapBytes</c> and <c>caches</c>.
+    /// <c>errors</c>, <c>lastError</c>, <c>setAside</c>, <c>heapBytes</c>, <c>caches</c> and <c>watching</c>.
     /// </summary>
     public const string StateMark = "\u0001plugin-state ";
 

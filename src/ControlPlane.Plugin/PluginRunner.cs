@@ -41,7 +41,7 @@ internal sealed partial class PluginRunner(Assembly assembly, IResourceClient cl
                 + " parameterless constructor");
         }
 
-        var report = new PluginStateReporter(logger);
+        var report = new PluginStateReporter(new StackLogger(logger, TimeProvider.System));
         using var faults = CreateIsolator(report);
         var memory = new PluginMemory(report, TimeProvider.System);
         PluginWatchdog.OnServerExit = faults.Dispose;
@@ -62,6 +62,7 @@ internal sealed partial class PluginRunner(Assembly assembly, IResourceClient cl
                 report.Informers = context.Informers;
                 var created = controllers.Select(make => make(context)).ToList();
                 memory.Track(context.Informers.All);
+                report.Watched = [.. context.Informers.All];
                 return created;
             }, logger: report).RunAsync(cancellationToken);
         }

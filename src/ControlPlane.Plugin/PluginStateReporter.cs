@@ -1,6 +1,7 @@
 using System.Text.Json;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Runtime.Plugins;
 using Microsoft.Extensions.Logging;
@@ -15,6 +16,7 @@ internal sealed class PluginStateReporter(ILogger logger) : ILogger
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
 
     private volatile InformerSet? _informers;
+    private volatile Informer[]? _watched;
     private long _errors;
     private string _lastError = "";
 
@@ -22,6 +24,12 @@ internal sealed class PluginStateReporter(ILogger logger) : ILogger
     public InformerSet? Informers
     {
         set => _informers = value;
+    }
+
+    /// <summary>The informers of all reconcilers, once those have been constructed.</summary>
+    public Informer[] Watched
+    {
+        set => _watched = value;
     }
 
     public long Errors => Interlocked.Read(ref _errors);
@@ -39,6 +47,7 @@ internal sealed class PluginStateReporter(ILogger logger) : ILogger
             memory.Measure();
             var text = JsonSerializer.Serialize(new
             {
+                watching = _watched?.All(informer => informer.HasSynced) == true,
                 objects,
                 errors = Errors,
                 lastError = LastError,
@@ -61,7 +70,8 @@ internal sealed class PluginStateReporter(ILogger logger) : ILogger
         if (level >= LogLevel.Warning || exception is ApiException { Status.Code: 403 or 404 })
         {
             Interlocked.Increment(ref _errors);
-            Volatile.Write(ref _lastError, exception?.Message ?? format(state, exception));
+            var cause = exception is null ? format(state, exception) : ExceptionSite.Describe(exception);
+            Volatile.Write(ref _lastError, cause);
         }
 
         logger.Log(level, id, state, exception, format);

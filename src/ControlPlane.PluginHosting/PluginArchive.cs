@@ -31,6 +31,8 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
     /// <summary>The limit for a compressed build. Every server holds all revisions in memory.</summary>
     public const int SizeMaxBytes = 32 << 20;
 
+    private const string FallbackAnnotation = "controlplane.dev/plugin-fallback";
+
     private const string ChunkType = "controlplane.dev/plugin-piece";
 
     // The current one and two to roll back to.
@@ -42,6 +44,17 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
     private static readonly WriteQuery Write = new("controlplane-plugin");
 
     public PluginRevision Current => Revisions[0];
+
+    /// <summary>
+    /// Set while the current revision is on trial: the number of the one that the leader restores if it exits before it
+    /// is ready, or 0 if there is none. An annotation holds it, which earlier releases ignore.
+    /// </summary>
+    public long? FallbackNumber { get; init; }
+
+    public PluginRevision? Fallback => Revisions.Skip(1).FirstOrDefault(revision => revision.Number == FallbackNumber);
+
+    /// <summary>The fallback of the next revision. One that is still on trial is not known to work.</summary>
+    public long WorkingNumber => FallbackNumber ?? Current.Number;
 
     /// <summary>The key of the head Secret.</summary>
     public ResourceKey Head => HeadOf(Name);
@@ -68,8 +81,9 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
             revisions = [new(Text("version"), count)];
         }
 
+        var fallback = item.As<Secret>().Metadata.Annotations?.GetValueOrDefault(FallbackAnnotation);
         return !revisions.IsEmpty && revisions.All(revision => revision.Version.All(char.IsAsciiHexDigitLower))
-            ? new(name, revisions)
+            ? new(name, revisions) { FallbackNumber = long.TryParse(fallback, out var number) ? number : null }
             : null;
 
         string Text(string key) => Encoding.UTF8.GetString(data.GetValueOrDefault(key) ?? []);
@@ -125,10 +139,11 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
     /// The schemas that the current revision has installed. They are stored with it if its build declares none, so
     /// that a rollback to it can be checked.
     /// </param>
+    /// <param name="isTrial">Whether to set <see cref="FallbackNumber"/>.</param>
     /// <returns>The revision with its new number, or null if an equal one was already current.</returns>
     public static async Task<PluginRevision?> ActivateAsync(
         IResourceClient client, string name, PluginRevision revision, CancellationToken cancellationToken,
-        JsonObject? installedSchemas = null)
+        JsonObject? installedSchemas = null, bool isTrial = false)
     {
         // The leader writes the plug-in's state to the same Secret.
         var activated = await client.RetryOnConflictAsync(HeadOf(name), WriteHeadAsync, cancellationToken);
@@ -141,7 +156,8 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
 
         async Task<PluginArchive?> WriteHeadAsync(ResourceObject? head)
         {
-            var earlier = (head is null ? null : Of(head))?.Revisions ?? [];
+            var stored = head is null ? null : Of(head);
+            var earlier = stored?.Revisions ?? [];
             if (earlier is [var current, ..] && current.Content == revision.Content) return null;
             if (installedSchemas is not null && earlier is [{ Declaration: { Schemas: null } declaration }, ..])
             {
@@ -150,17 +166,34 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
                 earlier = earlier.SetItem(0, earlier[0] with { Declaration = new(completed) });
             }
 
-            var archive = new PluginArchive(name,
-            [
-                revision with { Number = earlier.IsEmpty ? 1 : earlier[0].Number + 1 },
-                .. earlier.Where(one => one.Content != revision.Content).Take(RevisionCountMax - 1),
-            ]);
+            var archive = Succeed(name, earlier, revision, isTrial ? stored?.WorkingNumber ?? 0 : null);
             var body = archive.EncodeHead(head?.ResourceVersion);
             if (head is null) await client.CreateAsync(Secret.Resource, Namespace, body, Write, cancellationToken);
             else await client.UpdateAsync(archive.Head, null, body, Write, cancellationToken);
             return archive;
         }
     }
+
+    /// <summary>
+    /// Ends the trial of this archive's current revision, unless that has been replaced. A failed revision without a
+    /// fallback stays on trial.
+    /// </summary>
+    public Task EndTrialAsync(IResourceClient client, bool hasFailed, CancellationToken cancellationToken) =>
+        client.RetryOnConflictAsync<ResourceObject?>(Head, async head =>
+        {
+            if (head is null || Of(head) is not { FallbackNumber: not null } stored) return head;
+            if (stored.Current.Number != Current.Number) return head;
+            if (!hasFailed)
+            {
+                var document = head.ToDocument();
+                document.Object("metadata", "annotations")!.Remove(FallbackAnnotation);
+                return await client.UpdateAsync(Head, null, JsonBytes.Of(document), Write, cancellationToken);
+            }
+
+            if (stored.Fallback is not { } fallback) return head;
+            var body = Succeed(Name, stored.Revisions, fallback, null).EncodeHead(head.ResourceVersion);
+            return await client.UpdateAsync(Head, null, body, Write, cancellationToken);
+        }, cancellationToken);
 
     /// <summary>Deletes those of a plug-in's Secrets that match a predicate.</summary>
     /// <returns>The number of matching Secrets.</returns>
@@ -179,10 +212,12 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
 
     /// <summary>Encodes one of a plug-in's Secrets.</summary>
     public static byte[] Encode(
-        ResourceKey key, string plugin, string type, Dictionary<string, byte[]> data, long? resourceVersion = null)
+        ResourceKey key, string plugin, string type, Dictionary<string, byte[]> data, long? resourceVersion = null,
+        JsonObject? annotations = null)
     {
         var document = DocumentOf(key, plugin);
         if (resourceVersion is not null) document.Metadata()["resourceVersion"] = $"{resourceVersion}";
+        if (annotations is not null) document.Metadata()["annotations"] = annotations;
         document["type"] = type;
         foreach (var (field, value) in data) document.ObjectOrNew("data")[field] = Convert.ToBase64String(value);
         return JsonBytes.Of(document);
@@ -210,13 +245,24 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
         await ZipFile.ExtractToDirectoryAsync(zip, directory, cancellationToken);
     }
 
+    // Puts a revision in front of the retained history, which always includes the fallback.
+    private static PluginArchive Succeed(
+        string name, ImmutableArray<PluginRevision> earlier, PluginRevision revision, long? fallbackNumber)
+    {
+        var retained = earlier.Where(one => one.Content != revision.Content)
+            .OrderByDescending(one => one.Number == fallbackNumber).Take(RevisionCountMax - 1)
+            .OrderByDescending(one => one.Number);
+        var current = revision with { Number = earlier.IsEmpty ? 1 : earlier[0].Number + 1 };
+        return new(name, [current, .. retained]) { FallbackNumber = fallbackNumber };
+    }
+
     private byte[] EncodeHead(long? resourceVersion) => Encode(Head, Name, HeadType, new()
     {
         ["version"] = Encoding.UTF8.GetBytes(Current.Version),
         ["pieces"] = Encoding.UTF8.GetBytes($"{Current.ChunkCount}"),
         ["revisions"] = JsonBytes.Of(
             new JsonObject { ["items"] = new JsonArray([.. Revisions.Select(revision => revision.ToDocument())]) }),
-    }, resourceVersion);
+    }, resourceVersion, FallbackNumber is null ? null : new JsonObject { [FallbackAnnotation] = $"{FallbackNumber}" });
 
     private static IEnumerable<ResourceKey> ChunkKeys(string name, PluginRevision revision) =>
         Enumerable.Range(0, revision.ChunkCount)

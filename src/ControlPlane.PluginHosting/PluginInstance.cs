@@ -30,10 +30,12 @@ internal sealed class PluginInstance
     private readonly PluginLog _log;
     private readonly TaskSupervisor _tasks;
     private volatile PluginState? _state;
+    private bool _isOnTrial;
 
     public PluginInstance(PluginArchive archive, PluginHostOptions options, ControllerContext context)
     {
         _archive = archive;
+        _isOnTrial = archive.FallbackNumber is not null;
         _options = options;
         _context = context;
         _log = new(context.Client, archive.Name, context.Time);
@@ -189,10 +191,31 @@ internal sealed class PluginInstance
             if (_state is not { } state || ReferenceEquals(state, reported)) continue;
             await TryAsync("state", async () =>
             {
-                await _context.Client.MergePatchAsync(_archive.Head, state.ToPatch(), cancellationToken);
+                await EndTrialAsync(state.Outcome, cancellationToken);
+
+                // The fallback has taken over, and reports its own state.
+                if (state.Outcome == StartOutcome.Exited && _isOnTrial && _archive.Fallback is not null) return;
+                var patch = (state with { Revision = _archive.Current.Number }).ToPatch();
+                await _context.Client.MergePatchAsync(_archive.Head, patch, cancellationToken);
                 reported = state;
             });
         }
+    }
+
+    // The leader decides, because the command that added the revision may have been killed.
+    private async Task EndTrialAsync(StartOutcome outcome, CancellationToken cancellationToken)
+    {
+        if (!_isOnTrial || outcome == StartOutcome.Pending) return;
+        var hasFailed = outcome == StartOutcome.Exited;
+        if (hasFailed && _archive.Fallback is { } fallback)
+        {
+            _log.Note($"revision {_archive.Current.Number} did not start; restoring revision {fallback.Number}");
+        }
+
+        // The command prints the log as soon as it sees the outcome.
+        await TryAsync("log", () => _log.FlushAsync(cancellationToken));
+        await _archive.EndTrialAsync(_context.Client, hasFailed, cancellationToken);
+        _isOnTrial = hasFailed;
     }
 
     // A write fails if the plug-in was just removed or the store is busy. The caller's next round repeats it.

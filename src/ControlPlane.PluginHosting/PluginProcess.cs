@@ -34,11 +34,17 @@ internal sealed class PluginProcess(
     // A run of this length ends a series of crashes in the reported state.
     private static readonly TimeSpan StableTime = TimeSpan.FromMinutes(1);
 
+    // Covers the first reconciles, so that a crash in one of them fails the start.
+    private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(2);
+
     private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(5);
 
     private readonly Lock _lock = new();
     private PluginState _state = new("Starting", time.GetUtcNow());
     private string _lastLine = "";
+    private TaskCompletionSource _watching = new();
+    private bool _reportsWatching;
+    private bool _isCrashing;
     private long _minute;
     private int _lines;
 
@@ -51,14 +57,23 @@ internal sealed class PluginProcess(
         while (!cancellationToken.IsCancellationRequested)
         {
             var started = time.GetTimestamp();
-            SetState(state => state with { State = "Running", Starts = state.Starts + 1, Errors = 0, Objects = 0 });
+            _watching = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _isCrashing = false;
+            SetState(state => state with
+            {
+                // A revision that has only ever exited is not reported as running between its crashes.
+                State = state.Outcome == StartOutcome.Exited ? "Starting" : "Running",
+                Starts = state.Starts + 1,
+                Errors = 0,
+                Objects = 0,
+            });
             var running = RunOnceAsync(cancellationToken);
             using (var exited = new CancellationTokenSource())
             {
-                var stable = Task.Delay(StableTime, time, exited.Token);
-                await Task.WhenAny(running, stable);
-                if (stable.IsCompleted) SetState(state => state with { FailingSince = null });
+                var milestones = Task.WhenAll(MarkReadyAsync(exited.Token), MarkStableAsync(exited.Token));
+                await Task.WhenAny(running);
                 await exited.CancelAsync();
+                await milestones.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             var exitCode = await running;
@@ -78,11 +93,30 @@ internal sealed class PluginProcess(
             SetState(state => state with
             {
                 State = "Waiting",
+                Outcome = state.Outcome == StartOutcome.Ready ? StartOutcome.Ready : StartOutcome.Exited,
                 LastError = lastExit + RemedyFor(lastExit),
                 FailingSince = state.FailingSince ?? time.GetUtcNow(),
             });
             await Task.Delay(pause, time, cancellationToken).ContinueWith(static _ => { }, TaskScheduler.Default);
         }
+    }
+
+    private async Task MarkReadyAsync(CancellationToken exited)
+    {
+        await _watching.Task.WaitAsync(exited);
+        await Task.Delay(SettleTime, time, exited);
+        SetState(state => state with { State = "Running", Outcome = StartOutcome.Ready });
+    }
+
+    private async Task MarkStableAsync(CancellationToken exited)
+    {
+        await Task.Delay(StableTime, time, exited);
+        SetState(state => state with
+        {
+            State = "Running",
+            Outcome = state.Outcome == StartOutcome.Ready ? StartOutcome.Ready : StartOutcome.Blocked,
+            FailingSince = null,
+        });
     }
 
     private string RemedyFor(string lastExit) => lastExit.Contains("out of memory", StringComparison.OrdinalIgnoreCase)
@@ -147,6 +181,8 @@ internal sealed class PluginProcess(
         if (line.StartsWith(PluginProtocol.StateMark, StringComparison.Ordinal))
         {
             if (EmbeddedJson.Read(line[PluginProtocol.StateMark.Length..]) is not JsonObject metrics) return;
+            _reportsWatching = metrics.ContainsKey("watching");
+            if (metrics.Flag("watching") == true) _watching.TrySetResult();
             SetState(state => state with
             {
                 SetAside = [.. metrics.Texts("setAside")],
@@ -161,11 +197,30 @@ internal sealed class PluginProcess(
 
         log.Append(line);
         if (string.IsNullOrWhiteSpace(line)) return;
-        // A crash message precedes its stack trace, whose lines are indented, are rules or read "Repeated 9000 times:".
-        if (char.IsLetter(line[0]) && !line.StartsWith("Repeat", StringComparison.Ordinal)) _lastLine = line;
+
+        // A build of release 0.5 or earlier announces only that it is about to watch.
+        var isAnnouncement = line.StartsWith("watching ", StringComparison.Ordinal)
+            || line.EndsWith("; watching", StringComparison.Ordinal);
+        if (isAnnouncement && !_reportsWatching) _watching.TrySetResult();
+        RecordCause(line);
         var minute = time.GetTimestamp() / time.TimestampFrequency / 60;
         if (Interlocked.Exchange(ref _minute, minute) != minute) Interlocked.Exchange(ref _lines, 0);
         if (Interlocked.Increment(ref _lines) <= LinesPerMinuteMax) logger.LogInformation("{Name}: {Line}", name, line);
+    }
+
+    // A crash message precedes its stack trace, whose lines are indented, are rules or read "Repeated 9000 times:".
+    private void RecordCause(string line)
+    {
+        const string InnerMark = " ---> ";
+        if (_isCrashing)
+        {
+            // The innermost exception is the cause. Other lines are details, such as "File name: …".
+            if (line.StartsWith(InnerMark, StringComparison.Ordinal)) _lastLine = line[InnerMark.Length..];
+            return;
+        }
+
+        if (line.StartsWith("Unhandled exception. ", StringComparison.Ordinal)) _isCrashing = true;
+        if (char.IsLetter(line[0]) && !line.StartsWith("Repeat", StringComparison.Ordinal)) _lastLine = line;
     }
 
     private void SetState(Func<PluginState, PluginState> change)

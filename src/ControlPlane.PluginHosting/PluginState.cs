@@ -5,6 +5,21 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.PluginHosting;
 
+/// <summary>How a revision's start under the current leader has ended. The names are stored.</summary>
+internal enum StartOutcome
+{
+    Pending,
+
+    /// <summary>It has listed all its kinds, and did not exit right after that.</summary>
+    Ready,
+
+    /// <summary>It exited before it was ready.</summary>
+    Exited,
+
+    /// <summary>It keeps running without becoming ready, for example because it lacks a role.</summary>
+    Blocked,
+}
+
 /// <summary>The state of a plug-in, which the leader writes to an annotation on its head Secret.</summary>
 /// <param name="State">
 /// <c>Starting</c>, <c>Running</c>, <c>Waiting</c> for a restart after a crash, or <c>Failed</c> to start.
@@ -21,6 +36,11 @@ internal sealed record PluginState(
 
     // Keep it short: annotations are shown to users and copied into every cache.
     private const int ErrorLengthMax = 500, LineCountMax = 20;
+
+    /// <summary>The number of the revision that this state describes. 0 under an earlier release.</summary>
+    public long Revision { get; init; }
+
+    public StartOutcome Outcome { get; init; }
 
     /// <summary>The time of the first crash of the current series, or null.</summary>
     public DateTimeOffset? FailingSince { get; init; }
@@ -52,6 +72,8 @@ internal sealed record PluginState(
             HeapBytes = state.Number("heapBytes") ?? 0,
             Caches = [.. state.Texts("caches")],
             User = state.Text("user"),
+            Revision = state.Number("revision") ?? 0,
+            Outcome = Enum.TryParse<StartOutcome>(state.Text("outcome"), out var outcome) ? outcome : default,
         };
     }
 
@@ -67,6 +89,8 @@ internal sealed record PluginState(
             ["errors"] = Errors,
             ["lastError"] = Excerpt.Of(LastError, ErrorLengthMax),
             ["user"] = User,
+            ["revision"] = Revision,
+            ["outcome"] = Outcome.ToString(),
             ["heapBytes"] = HeapBytes,
         };
         if (FailingSince is { } since) state["failingSince"] = Timestamps.Format(since);

@@ -54,4 +54,10 @@ public interface IReplicatedStore
 
     /// <summary>This member's view of the cluster members.</summary>
     IReadOnlyList<MemberStatus> Members { get; }
+
+    /// <summary>Lets this member write one more segment of its log although its disk is full.</summary>
+    void PermitReserve()
+    {
+        // Only the embedded store has a disk.
+    }
 }

@@ -117,6 +117,9 @@ public sealed record ReplicaOptions
     /// </summary>
     public long? QuotaBytes { get; init; }
 
+    /// <summary>How often <see cref="IReplicatedStore.PermitReserve"/> works before space is freed.</summary>
+    public int ReserveSegments { get; init; }
+
     /// <summary>
     /// The time for which old revisions stay readable, plus up to 10%. If too short, clients must relist after a watch
     /// is interrupted. If null, history is kept until it exceeds <see cref="HistoryBytes"/> or a client compacts it.

@@ -9,10 +9,10 @@ public static class VersionLevel
     /// <summary>The level of this binary, which also supports all lower levels.</summary>
     /// <remarks>
     /// Level 1 has disk IDs and removed IDs in configurations. Level 2 adds <see cref="OverheadCounts"/> and
-    /// <see cref="SnapshotVersion3"/>. Level 3 adds <see cref="Encryption"/>. Level 4 has all that is new in 0.3.0,
-    /// level 5 all that is new in 0.4.0, and level 6 all that is new in 0.5.0.
+    /// <see cref="SnapshotVersion3"/>. Level 3 adds <see cref="Encryption"/>. Each later level has all that is new
+    /// in one release: 4 in 0.3.0, 5 in 0.4.0, 6 in 0.5.0, and 7 in 0.6.0.
     /// </remarks>
-    public const int Current = 6;
+    public const int Current = 7;
 
     /// <summary>
     /// The highest floor that a cluster reaches on its own. A higher one needs

@@ -1,5 +1,6 @@
 using System.Text;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Platform;
 
 namespace ControlPlane.TraceReplay;
 
@@ -11,6 +12,9 @@ internal static class CsvFile
 {
     private const string Delimiters = ",;\t|";
     private const int TitleRowsMax = 30;
+
+    // The text must fit into one string.
+    private const int SizeMaxBytes = 1000 << 20;
 
     /// <summary>
     /// Reads the rows below the header. Column names are case-insensitive, and spaces match underscores.
@@ -48,7 +52,7 @@ internal static class CsvFile
     public static string ReadText(string path)
     {
         if (!File.Exists(path)) throw new TraceException($"the file \"{path}\" does not exist");
-        var bytes = File.ReadAllBytes(path);
+        var bytes = BoundedInput.ReadBytes(path, SizeMaxBytes);
         if (bytes is [(byte)'P', (byte)'K', 3, 4, ..] or [0x1F, 0x8B, ..])
         {
             throw new TraceException($"{path} is a workbook or a compressed file; export or unpack it as CSV");

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Help;
+using System.Net.WebSockets;
 using System.Runtime.InteropServices;
 using ControlPlane.Api.Errors;
 using ControlPlane.Cli;
@@ -11,14 +12,17 @@ using ControlPlane.Commands.Backups;
 using ControlPlane.Commands.Daemons;
 using ControlPlane.Commands.Deploy;
 using ControlPlane.Commands.Installation;
+using ControlPlane.Commands.Jobs;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Commands.Objects;
 using ControlPlane.Commands.Registry;
 using ControlPlane.Commands.Scheduling;
+using ControlPlane.Completion;
 using ControlPlane.Doctor;
 using ControlPlane.Platform;
 using ControlPlane.Plugins;
 using ControlPlane.Setup;
+using ControlPlane.Tour;
 using ControlPlane.TraceReplay;
 
 namespace ControlPlane;
@@ -30,6 +34,7 @@ internal static class CommandTree
         Runs apps, cron jobs and batch work on a pool of hosts, with the Kubernetes API.
 
         Start here:
+          controlplane tour      # see sharing and failover, in a minute
           controlplane dev       # a whole cluster in one process, to try it
           controlplane setup     # make this host part of a real cluster
           controlplane deploy    # run the app in this directory, and print its URL
@@ -56,6 +61,47 @@ internal static class CommandTree
         CancellationToken cancellationToken = default)
     {
         terminal ??= Terminal.OfProcess();
+        try
+        {
+            if (!Completer.IsRequest(arguments)) return await InvokeAsync(root, arguments, terminal, cancellationToken);
+            terminal.Out.WriteLines(await Completer.SuggestAsync(root, arguments, cancellationToken));
+            return ExitCode.Success;
+        }
+        catch (InputException wrong)
+        {
+            terminal.Error.WriteLine($"error: {wrong.Message}");
+            return ExitCode.UsageError;
+        }
+        catch (ApiException rejection)
+        {
+            terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
+            return ExitCode.Failed;
+        }
+        catch (Exception failure) when (failure is UserException or KubeConfigException or TraceException
+            or ManifestException or IOException or UnauthorizedAccessException or HttpRequestException
+            or WebSocketException or CriticalTaskException)
+        {
+            terminal.Error.WriteLine(ErrorFormatter.Of(failure));
+            return ExitCode.Failed;
+        }
+        catch (Exception unexpected)
+        {
+            terminal.Error.WriteLine(ErrorFormatter.OfUnexpected(unexpected));
+
+            // A daemon's failure may not be repeatable.
+            var isDaemon = arguments is ["server" or "agent" or "dev" or "ingress-proxy", ..] or ["plugin", "run", ..];
+            if (isDaemon || Environment.GetEnvironmentVariable(ErrorFormatter.StackTraceVariable) == "1")
+            {
+                terminal.Error.WriteLines(unexpected.ToString().Split(Environment.NewLine));
+            }
+
+            return ExitCode.Failed;
+        }
+    }
+
+    private static async Task<int> InvokeAsync(
+        RootCommand root, IReadOnlyList<string> arguments, Terminal terminal, CancellationToken cancellationToken)
+    {
         arguments = arguments.Count == 0 ? ["--help"] : ArgumentNormalizer.Apply(arguments);
         if (ArgumentNormalizer.KubectlCommand(root, arguments) is { } hint)
         {
@@ -98,23 +144,6 @@ internal static class CommandTree
         {
             return ExitCode.Interrupted;
         }
-        catch (InputException wrong)
-        {
-            terminal.Error.WriteLine($"error: {wrong.Message}");
-            return ExitCode.UsageError;
-        }
-        catch (ApiException rejection)
-        {
-            terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
-            return ExitCode.Failed;
-        }
-        catch (Exception failure) when (failure is UserException or KubeConfigException or TraceException
-            or ManifestException or IOException or UnauthorizedAccessException or HttpRequestException
-            or CriticalTaskException)
-        {
-            terminal.Error.WriteLine(ErrorFormatter.Of(failure));
-            return ExitCode.Failed;
-        }
     }
 
     // The everyday commands come first.
@@ -124,6 +153,7 @@ internal static class CommandTree
         [
             DeployCommand.Create(terminal),
             AppCommand.Create(terminal),
+            JobCommand.Create(terminal),
             DashboardCommand.Create(terminal),
             ImageCommand.Create(terminal),
             VolumeCommand.Create(terminal),
@@ -132,6 +162,7 @@ internal static class CommandTree
         new("Work with manifests",
         [
             ApplyCommand.Create(terminal),
+            StatusCommand.Create(terminal),
             GetCommand.Create(terminal),
             DescribeCommand.Create(terminal),
             LogsCommand.Create(terminal),
@@ -142,6 +173,7 @@ internal static class CommandTree
         ]),
         new("Set up a cluster",
         [
+            TourCommand.Create(terminal),
             DevCommand.Create(terminal),
             SetupCommand.Create(terminal),
             TokenCommand.Create(terminal),

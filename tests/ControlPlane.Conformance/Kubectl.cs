@@ -114,8 +114,9 @@ internal sealed class Kubectl
         return finished.Output;
     }
 
+    // At Go's default, garbage collection takes a sixth of a short command's CPU time.
     private Dictionary<string, string> EnvironmentVariables() =>
-        new() { ["KUBECONFIG"] = _kubeconfig, ["HOME"] = _homeDirectory };
+        new() { ["KUBECONFIG"] = _kubeconfig, ["HOME"] = _homeDirectory, ["GOGC"] = "400" };
 
     // Other versions are often installed next to the symlink's target.
     private static IEnumerable<string> WithTarget(string directory)

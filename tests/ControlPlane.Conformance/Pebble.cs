@@ -46,7 +46,7 @@ internal sealed class Pebble : IAsyncDisposable
             "PEBBLE_VA_NOSLEEP=1", "PEBBLE_AUTHZREUSE=0", "pebble", "-strict", "-config=pebble.json",
             $"-dnsserver=127.0.0.1:{_ports[2]}",
         ]);
-        var tls = new SslClientAuthenticationOptions { CertificateChainPolicy = Replica.Trust.Only([server]) };
+        var tls = new SslClientAuthenticationOptions { CertificateChainPolicy = Platform.Trust.Only([server]) };
         _http = new(new SocketsHttpHandler { UseProxy = false, SslOptions = tls });
     }
 
@@ -55,7 +55,7 @@ internal sealed class Pebble : IAsyncDisposable
     public Uri DirectoryUrl => new($"https://127.0.0.1:{_ports[0]}/dir");
 
     /// <summary>Verifies the certificates that this CA issues.</summary>
-    public X509ChainPolicy Trust => Replica.Trust.Only(_roots);
+    public X509ChainPolicy Trust => Platform.Trust.Only(_roots);
 
     /// <summary>Skips the test if Pebble is not installed.</summary>
     /// <param name="proxy">The HTTP address at which challenges are validated.</param>

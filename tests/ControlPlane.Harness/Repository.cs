@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 
 namespace ControlPlane.Harness;
@@ -8,9 +9,13 @@ internal static class Repository
     private static readonly string[] NotSource =
         ["bin", "obj", "node_modules", ".git", "artifacts", "TestResults", "BenchmarkDotNet.Artifacts"];
 
+    // Many tests search all sources. Other files may be rewritten as golden files.
+    private static readonly ConcurrentDictionary<string, string> Sources = new();
+
     public static string Root { get; } = FindRoot();
 
-    public static string Read(string path) => File.ReadAllText(Path.Combine(Root, path));
+    public static string Read(string path) =>
+        path.EndsWith(".cs", StringComparison.Ordinal) ? Sources.GetOrAdd(path, ReadFile) : ReadFile(path);
 
     /// <summary>
     /// Returns the root-relative paths of the files under a directory that end with one of <paramref name="endings"/>.
@@ -24,6 +29,8 @@ internal static class Repository
             .Select(path => Path.GetRelativePath(Root, path))
             .Order(StringComparer.Ordinal);
     }
+
+    private static string ReadFile(string path) => File.ReadAllText(Path.Combine(Root, path));
 
     private static IEnumerable<string> SourceFilesUnder(string directory)
     {

@@ -12,7 +12,8 @@ namespace ControlPlane.Simulation;
 /// </remarks>
 public sealed class SimulationTests
 {
-    private const int DefaultSeedCount = 100;
+    // .ci/run simulates the first 500.
+    private const int DefaultSeedCount = 10;
 
     [Fact]
     public void Invariants_hold_for_every_seed()

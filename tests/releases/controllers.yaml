@@ -42,6 +42,10 @@ spec:
   template:
     metadata: {labels: {app: daemon}, annotations: {}}
     spec:
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms: [{matchFields: [{key: metadata.name, operator: In, values: [node-1]}]}]
       hostNetwork: false
       nodeSelector: {}
       volumes: []

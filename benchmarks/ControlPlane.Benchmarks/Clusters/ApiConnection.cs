@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
-using ControlPlane.Replica;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Benchmarks.Clusters;
 

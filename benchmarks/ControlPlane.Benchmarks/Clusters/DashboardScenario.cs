@@ -1,5 +1,7 @@
 using System.Diagnostics;
 using System.Net;
+using System.Net.WebSockets;
+using System.Text;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;
@@ -11,7 +13,7 @@ namespace ControlPlane.Benchmarks.Clusters;
 /// <remarks>
 /// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- dashboard [--nodes 5000] [--pods 50000]
 /// [--viewers 30] [--seconds 20] [--chromium /usr/bin/chromium]</c>, from the repository root, after <c>npm ci</c> in
-/// tests/ControlPlane.Conformance.
+/// tests/ControlPlane.Conformance. Viewers use the hub, or with <c>--transport http</c> the route that 0.5 has too.
 /// </remarks>
 internal static class DashboardScenario
 {
@@ -29,6 +31,7 @@ internal static class DashboardScenario
         var viewers = arguments.Number("viewers", 30);
         var span = TimeSpan.FromSeconds(arguments.Number("seconds", 20));
         var chromium = arguments.Word("chromium", "/usr/bin/chromium");
+        var usesHub = arguments.Word("transport", "hub") != "http";
         arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 1, null, "--dashboard-listen", "127.0.0.1:0");
@@ -54,7 +57,7 @@ internal static class DashboardScenario
         await Task.Delay(span, stop);
         Interlocked.Exchange(ref bytes, 0);
         Console.WriteLine($"{viewers} viewers of {Pages.Length} pages      {await CoresAsync():0.00} cores, "
-            + $"{bytes / span.TotalSeconds / viewers:0} bytes a second to each");
+            + $"{bytes / span.TotalSeconds / viewers:0} {(usesHub ? "uncompressed " : "")}bytes a second to each");
         if (running.Find(task => task.IsCompleted) is { } ended) await ended;
         await ending.CancelAsync();
         await Task.WhenAll(running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -73,11 +76,25 @@ internal static class DashboardScenario
 
         async Task ViewAsync(string page)
         {
-            await using var stream = await http.GetStreamAsync($"/live?at={WebUtility.UrlEncode(page)}", stop);
+            await using var stream = usesHub ? await FollowAsync(http, page, stop)
+                : await http.GetStreamAsync($"/live?at={WebUtility.UrlEncode(page)}", stop);
             var buffer = new byte[1 << 16];
             while (await stream.ReadAsync(buffer, stop) is > 0 and var count) Interlocked.Add(ref bytes, count);
             throw new InvalidOperationException($"the stream of {page} has ended");
         }
+    }
+
+    private static async Task<Stream> FollowAsync(HttpClient http, string page, CancellationToken stop)
+    {
+        var socket = new ClientWebSocket();
+        socket.Options.DangerousDeflateOptions = new();
+        socket.Options.SetRequestHeader("Authorization", $"{http.DefaultRequestHeaders.Authorization}");
+        await socket.ConnectAsync(new($"ws://{http.BaseAddress!.Authority}/hubs/page"), stop);
+        var stream = WebSocketStream.Create(socket, WebSocketMessageType.Text, ownsWebSocket: true);
+        const string Handshake = """{"protocol":"json","version":1}""";
+        var call = $$"""{"type":4,"invocationId":"1","target":"Follow","arguments":["/live","{{page}}",null]}""";
+        await stream.WriteAsync(Encoding.UTF8.GetBytes($"{Handshake}\u001e{call}\u001e"), stop);
+        return stream;
     }
 
     // The first visit includes the login and the JIT compilation of the pages.

@@ -91,8 +91,8 @@ internal static class ScaleScenario
         var ownBefore = Environment.CpuUsage.TotalTime;
         var stolenBefore = StolenTime();
         var clock = Stopwatch.StartNew();
-        var (created, times) =
-            await CreateAndBindAsync(connection, prefix, pods, writers, isApart, () => Memory(group), stop);
+        var (created, times) = await CreateAndBindAsync(
+            connection, prefix, pods, writers, number => Pod(prefix, number, isApart), () => Memory(group), stop);
         var all = clock.Elapsed;
         var (servers, agent) = ProcessorTime(group);
         Console.WriteLine($"pods created               {pods} in {created.TotalSeconds:0.0} "
@@ -113,7 +113,7 @@ internal static class ScaleScenario
     /// <param name="progress">Returns the details of a progress line.</param>
     /// <returns>The time until the last create returned, and each pod's time from its create to its binding.</returns>
     public static async Task<(TimeSpan Created, LatencyHistogram Latencies)> CreateAndBindAsync(
-        ApiConnection connection, string prefix, int pods, int writers, bool isApart, Func<string>? progress,
+        ApiConnection connection, string prefix, int pods, int writers, Func<int, string> podOf, Func<string>? progress,
         CancellationToken stop)
     {
         using var start = await connection.GetAsync(PodsPath + "?limit=1", stop);
@@ -127,7 +127,7 @@ internal static class ScaleScenario
             for (int number; (number = Interlocked.Increment(ref next)) < pods;)
             {
                 Volatile.Write(ref started[number], Stopwatch.GetTimestamp());
-                var status = await connection.PostAsync(PodsPath, Pod(prefix, number, isApart), stop);
+                var status = await connection.PostAsync(PodsPath, podOf(number), stop);
                 if (number % ProgressPods == 0 && number > 0)
                 {
                     Console.WriteLine($"  {number} after {clock.Elapsed.TotalSeconds:0} s; {progress?.Invoke()}");

@@ -74,7 +74,8 @@ internal sealed class VersusScenario(VersusTable table, string? kubernetes, int 
     }
 
     private Task MeasureWatchesAsync(Contender[] contenders) => table.MeasureAsync(
-        contenders, warmUpCount: 4, [("CPU per watch delivery", " µs"), ("Median watch latency", " ms")],
+        contenders, warmUpCount: 4,
+        [("CPU per watch delivery", " µs"), ("Median watch latency", " ms"), ("p99 of watch latency", " ms")],
         (contender, turn) => WatchLoad.RunAsync(contender, turn, seconds: 3));
 
     private async Task MeasurePodsAsync(Contender[] contenders)
@@ -84,24 +85,52 @@ internal sealed class VersusScenario(VersusTable table, string? kubernetes, int 
         {
             await Parallel.ForAsync(0, nodeCount, new ParallelOptions { MaxDegreeOfParallelism = 32 },
                 async (number, token) => await api.CreateAsync("/api/v1/nodes", $$"""
-                    {"metadata":{"name":"n{{number}}"},"status":{"conditions":[{"type":"Ready","status":"True"}],
+                    {"metadata":{"name":"n{{number}}",
+                    "labels":{"kubernetes.io/hostname":"n{{number}}","topology.kubernetes.io/zone":"z{{number % 3}}"} },
+                    "status":{"conditions":[{"type":"Ready","status":"True"}],
                     "capacity":{"cpu":"32","memory":"128Gi","pods":"110"},
                     "allocatable":{"cpu":"32","memory":"128Gi","pods":"110"} } }
                     """, token));
         }
 
-        (string, string)[] rows = [($"Pods bound on {nodeCount:N0} nodes", "/s"), ("CPU per bound pod", " µs")];
-        await table.MeasureAsync(clusters, warmUpCount: 3, rows, async (cluster, turn) =>
+        (string, string)[] rows =
+        [
+            ($"Pods bound on {nodeCount:N0} nodes", "/s"), ("CPU per bound pod", " µs"),
+            ("CPU per pod with a chart's preferences", " µs"),
+        ];
+        await table.MeasureAsync(clusters, warmUpCount: 2, rows, async (cluster, turn) =>
         {
-            using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(10));
-            await WaitUntilIdleAsync(contenders, timeout.Token);
-            var before = cluster.Contender.ProcessorTime();
-            var clock = Stopwatch.StartNew();
-            await ScaleScenario.CreateAndBindAsync(
-                cluster.Api, $"p{turn}-", podCount, Contender.ClientCount, false, null, timeout.Token);
-            var cpu = cluster.Contender.ProcessorTime() - before;
-            return [podCount / clock.Elapsed.TotalSeconds, cpu.TotalMicroseconds / podCount];
+            var plain = await BindAsync($"p{turn}-", (prefix, number) => ScaleScenario.Pod(prefix, number, false));
+            var chart = await BindAsync($"c{turn}-", ChartPod);
+            return [plain.PerSecond, plain.CpuMicroseconds, chart.CpuMicroseconds];
+
+            async Task<(double PerSecond, double CpuMicroseconds)> BindAsync(string name, Func<string, int, string> pod)
+            {
+                using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(10));
+                await WaitUntilIdleAsync(contenders, timeout.Token);
+                var before = cluster.Contender.ProcessorTime();
+                var clock = Stopwatch.StartNew();
+                await ScaleScenario.CreateAndBindAsync(
+                    cluster.Api, name, podCount, Contender.ClientCount, at => pod(name, at), null, timeout.Token);
+                var cpu = cluster.Contender.ProcessorTime() - before;
+                return (podCount / clock.Elapsed.TotalSeconds, cpu.TotalMicroseconds / podCount);
+            }
         });
+    }
+
+    // Apps of three pods, which prefer different hosts and zones.
+    private static string ChartPod(string prefix, int number)
+    {
+        var labels = $$"""{"app.kubernetes.io/name":"web","app.kubernetes.io/instance":"{{prefix}}{{number / 3}}"}""";
+        return $$"""
+            {"apiVersion":"v1","kind":"Pod","metadata":{"name":"{{prefix}}{{number}}","labels":{{labels}} },
+            "spec":{"affinity":{"podAntiAffinity":{"preferredDuringSchedulingIgnoredDuringExecution":[{"weight":1,
+            "podAffinityTerm":{"topologyKey":"kubernetes.io/hostname","labelSelector":{"matchLabels":{{labels}} } } }]}
+            },"topologySpreadConstraints":[{"maxSkew":1,"topologyKey":"topology.kubernetes.io/zone",
+            "whenUnsatisfiable":"ScheduleAnyway","labelSelector":{"matchLabels":{{labels}} } }],
+            "containers":[{"name":"c","image":"busybox","command":["sleep","3600"],
+            "resources":{"requests":{{ScaleScenario.RequestsOf(number)}} } }]} }
+            """;
     }
 
     // A scheduler is still writing Events after its last binding, which would slow the other contender's turn.

@@ -11,7 +11,7 @@ internal static class WatchLoad
     private const string Path = "/api/v1/namespaces/kube-node-lease/configmaps";
     private const int ConnectionCount = 10, WatchersPerConnection = 50, EventsPerSecond = 100;
 
-    /// <returns>The CPU microseconds per delivery, including the writes, and the median latency in ms.</returns>
+    /// <returns>The CPU microseconds per delivery, including the writes, and the p50 and p99 in ms.</returns>
     public static async Task<double[]> RunAsync(Contender contender, int turn, int seconds)
     {
         using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60 + seconds));
@@ -47,7 +47,7 @@ internal static class WatchLoad
             Console.Error.WriteLine($"turn {turn}: Kubernetes closed {closed} of {watches.Length} watches early");
         }
 
-        return [cpu.TotalMicroseconds / all.Count, all.Milliseconds(0.5)];
+        return [cpu.TotalMicroseconds / all.Count, all.Milliseconds(0.5), all.Milliseconds(0.99)];
     }
 
     // Counts lines without parsing them, and pairs the n-th with the n-th write.

@@ -11,6 +11,9 @@ internal sealed record ContainerDevices(DeviceGrant Grant, IReadOnlyList<string>
     /// <summary>Whether only NVIDIA's container runtime would add the GPUs and their libraries to an image.</summary>
     public bool NeedsNvidiaRuntime { get; init; }
 
+    /// <summary>Whether the container gets the host's own device nodes, and so numbers GPUs as the host does.</summary>
+    public bool HasHostDevices { get; init; }
+
     public bool NeedsRuntimeSupport => NeedsNvidiaRuntime || Ignored.Count > 0;
 
     public IEnumerable<BindMount> Mounts => Grant.Mounts
@@ -37,14 +40,19 @@ internal sealed record ContainerDevices(DeviceGrant Grant, IReadOnlyList<string>
         if (isPrivileged) grant.Nodes.Clear();
         if ((isPrivileged || isHostProcess) && assignments.Find(one => one.Resource == NodeTable.GpuName) is { } gpus)
         {
-            grant.Variables.TryAdd("CUDA_VISIBLE_DEVICES", string.Join(',', gpus.Ids.Select(id => id.Split("::")[0])));
+            grant.Variables.TryAdd(GpuVariables.Cuda, string.Join(',', gpus.Ids.Select(id => id.Split("::")[0])));
         }
 
         // Without a plug-in, the agent itself only sets NVIDIA_VISIBLE_DEVICES.
         var lacksPlugin = !assignments.Exists(one => one.Resource == NodeTable.GpuName)
             && DeviceRequest.Of(pod).Any(one => one.Container == container.Name && one.Resource == NodeTable.GpuName);
         var hasOnlyVariable = lacksPlugin || assignments.Exists(IsOnlyNvidiaVariable);
-        return devices with { NeedsNvidiaRuntime = hasOnlyVariable && !MountsDriver(pod, container) };
+        var mountsDriver = MountsDriver(pod, container);
+        return devices with
+        {
+            NeedsNvidiaRuntime = hasOnlyVariable && !mountsDriver,
+            HasHostDevices = isPrivileged || isHostProcess || mountsDriver,
+        };
     }
 
     /// <summary>Requires that a container from an image could use its devices.</summary>
@@ -68,7 +76,7 @@ internal sealed record ContainerDevices(DeviceGrant Grant, IReadOnlyList<string>
 
     // The strategies "envvar" and "volume-mounts" of NVIDIA's plug-in.
     private static bool IsOnlyNvidiaVariable(DeviceAssignment assignment) =>
-        assignment.Grant.Variables.GetValueOrDefault("NVIDIA_VISIBLE_DEVICES", "") is not ("" or "void" or "none")
+        assignment.Grant.Variables.GetValueOrDefault(GpuVariables.Runtime, "") is not ("" or "void" or "none")
         && CdiSpecs.NamesIn(assignment.Grant).Count == 0;
 
     // A manifest can provide the device nodes and the libraries itself.

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Text.Json;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Wire;
 
@@ -9,8 +8,8 @@ namespace ControlPlane.Agent.History;
 /// <param name="logsOf">Returns the logs under a namespace's name.</param>
 internal sealed class HistorySearch(HistoryStore store, Func<string, IEnumerable<StoredLog>> logsOf, TimeProvider time)
 {
-    // A server buffers up to 256 chunks for each node.
-    private const int ChunkBytes = 8 << 10;
+    // A server's flow control counts chunks, so the maximum bounds its memory.
+    private const int ChunkBytes = 23 << 10, ChunkBytesMax = 32 << 10;
 
     // Bounds the memory and the open files that one team can occupy.
     private const int SearchesPerNamespaceMax = 16;
@@ -96,6 +95,7 @@ internal sealed class HistorySearch(HistoryStore store, Func<string, IEnumerable
     {
         using var lines = Read(request).GetEnumerator();
         var output = new ArrayBufferWriter<byte>();
+        var encoder = new HistoryEncoder(output, request.IsCompact);
         var sentAt = time.GetTimestamp();
         for (var hasMore = true; hasMore;)
         {
@@ -104,7 +104,7 @@ internal sealed class HistorySearch(HistoryStore store, Func<string, IEnumerable
             {
                 // Queues behind the agent's other work, such as the start of a pod.
                 await Task.Yield();
-                hasMore = Fill(output, lines);
+                hasMore = Fill(output, encoder, lines);
             }
             finally
             {
@@ -116,7 +116,7 @@ internal sealed class HistorySearch(HistoryStore store, Func<string, IEnumerable
             if (output.WrittenCount == 0) output.Write("\n"u8);
             for (var rest = output.WrittenMemory; !rest.IsEmpty;)
             {
-                var size = Math.Min(rest.Length, 2 * ChunkBytes);
+                var size = Math.Min(rest.Length, ChunkBytesMax);
                 await send(rest[..size], cancellationToken);
                 rest = rest[size..];
             }
@@ -127,15 +127,13 @@ internal sealed class HistorySearch(HistoryStore store, Func<string, IEnumerable
     }
 
     /// <returns>False after the last line.</returns>
-    private bool Fill(ArrayBufferWriter<byte> output, IEnumerator<HistoryLine?> lines)
+    private bool Fill(ArrayBufferWriter<byte> output, HistoryEncoder encoder, IEnumerator<HistoryLine?> lines)
     {
         var startedAt = time.GetTimestamp();
         while (output.WrittenCount < ChunkBytes && time.GetElapsedTime(startedAt) < TimeSlice)
         {
             if (!lines.MoveNext()) return false;
-            if (lines.Current is not { } line) continue;
-            output.Write(JsonSerializer.SerializeToUtf8Bytes(line, HistoryJson.Default.HistoryLine));
-            output.Write("\n"u8);
+            if (lines.Current is { } line) encoder.Write(line);
         }
 
         return true;

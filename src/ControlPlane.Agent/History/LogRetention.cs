@@ -118,12 +118,12 @@ internal sealed class LogRetention(HistoryStore store, RetentionPolicy policy, s
     private async Task FollowClusterAsync(CancellationToken cancellationToken)
     {
         await using var informers = new InformerGroup(client, time);
-        var switches = informers.Watch(ClusterFeature.Key);
+        var switches = informers.WatchSettings();
         await informers.WhenSynced(cancellationToken);
         Informer? namespaces = null;
         while (true)
         {
-            _isDisabled = !switches.Views<ConfigMap>().Exists(ClusterFeature.LogRetention.IsEnabledIn);
+            _isDisabled = !switches.Settings().IsEnabled(ClusterFeature.LogRetention);
             if (_isDisabled)
             {
                 store.FindNamespace = null;

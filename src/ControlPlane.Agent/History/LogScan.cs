@@ -21,7 +21,7 @@ internal sealed class LogScan(StoredLog log, LogSource? source, HistoryQuery que
     private const int WindowBytesMin = 32 << 10, WindowBytesMax = 4 << 20;
     private const int BufferBytesMax = 512 << 10, LineOverheadBytes = 128;
 
-    private char[] _text = [];
+    private readonly LogGrep? _grep = query.Grep is null ? null : new(query.Grep);
 
     public IEnumerable<HistoryLine?> Read()
     {
@@ -59,8 +59,12 @@ internal sealed class LogScan(StoredLog log, LogSource? source, HistoryQuery que
         if (start >= end) yield break;
         using var lines = new LineReader(file, PositionAt(file, start), LineBytesMax);
         var reported = start;
-        while (lines.TryRead(out var line))
+        var sendsBlocks = query is { AllowsBlocks: true, Grep: null, Tail: null };
+        while (true)
         {
+            while (sendsBlocks && lines.TryReadBlock(end, out var block)) yield return BlockOf(block);
+            if (_grep is not null) lines.SkipLinesWithout(_grep);
+            if (!lines.TryRead(out var line)) break;
             var offset = lines.Position.Offset;
             if (offset > end) yield break;
             var match = offset > start ? Match(lines, line, offset) : null;
@@ -112,11 +116,16 @@ internal sealed class LogScan(StoredLog log, LogSource? source, HistoryQuery que
     private HistoryLine? Match(LineReader lines, OutputLine line, long offset)
     {
         var bytes = line.Bytes.Span.TrimEnd("\r\n"u8);
-        if (_text.Length < bytes.Length) _text = new char[bytes.Length * 2];
-        var text = _text.AsSpan(0, Encoding.UTF8.GetChars(bytes, _text));
-        if (!query.Matches(text)) return null;
+        if (_grep?.IsIn(bytes) == false) return null;
         var time = lines.TimeOf(line) ?? log.To ?? now;
-        return query.Covers(time) ? NewLine(time, HistoryKind.Output, text.ToString(), offset) : null;
+        return query.Covers(time) ? NewLine(time, HistoryKind.Output, Encoding.UTF8.GetString(bytes), offset) : null;
+    }
+
+    private HistoryLine? BlockOf(OutputLine block)
+    {
+        if (block.Time is not { } time || !query.Covers(time)) return null;
+        var text = Encoding.UTF8.GetString(block.Bytes.Span).Replace('\n', '\r');
+        return NewLine(time, HistoryKind.Output, text, block.Range.Start) with { IsBlock = true };
     }
 
     private HistoryLine? Exit() => log is { Exit: { } text, To: { } time } && query.Covers(time) && query.Matches(text)

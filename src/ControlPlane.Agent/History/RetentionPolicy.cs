@@ -1,8 +1,8 @@
 namespace ControlPlane.Agent.History;
 
 /// <summary>
-/// Chooses the logs to delete: in the largest namespace, the oldest log of the largest source. So a flood displaces
-/// its own logs first, among teams and among the processes of one team.
+/// Chooses the logs to delete: in the largest namespace, the oldest log of the largest workload. So a flood
+/// displaces its own logs first, among teams and among the workloads of one team.
 /// </summary>
 /// <param name="SizeMaxBytes">The bound for the node.</param>
 internal sealed record RetentionPolicy(TimeSpan AgeMax, long SizeMaxBytes)
@@ -45,15 +45,15 @@ internal sealed record RetentionPolicy(TimeSpan AgeMax, long SizeMaxBytes)
 
     private static long ChargeOf(StoredLog log) => log.IsTombstone ? 0 : Math.Max(log.SizeBytes, ChargeMinBytes);
 
-    // The priorities are negated sizes, so that the largest comes first.
+    // The priorities are negated sizes, so that the largest comes first. Among equal workloads, the oldest log does.
     private IEnumerable<(StoredLog Log, long NamespaceBytes)> InOrder(IEnumerable<StoredLog> logs, long floorBytes)
     {
-        var namespaces = new PriorityQueue<PriorityQueue<Queue<StoredLog>, long>, long>();
+        var namespaces = new PriorityQueue<PriorityQueue<Queue<StoredLog>, (long Size, DateTimeOffset? To)>, long>();
         foreach (var own in logs.Where(log => !log.IsTombstone).OrderBy(log => log.To).GroupBy(log => log.Namespace))
         {
-            var sources = own.GroupBy(log => (log.App, log.Source))
-                .Select(source => (new Queue<StoredLog>(source), -source.Sum(ChargeOf)));
-            namespaces.Enqueue(new PriorityQueue<Queue<StoredLog>, long>(sources), -own.Sum(ChargeOf));
+            var sources = own.GroupBy(log => (log.App, log.Workload))
+                .Select(source => (new Queue<StoredLog>(source), (-source.Sum(ChargeOf), source.First().To)));
+            namespaces.Enqueue(new(sources), -own.Sum(ChargeOf));
         }
 
         while (namespaces.TryDequeue(out var sources, out var priority))
@@ -63,7 +63,7 @@ internal sealed record RetentionPolicy(TimeSpan AgeMax, long SizeMaxBytes)
             var namespaceBytes = -priority;
             if (namespaceBytes <= ShareBytes && namespaceBytes - ChargeOf(log) < floorBytes) continue;
             yield return (log, namespaceBytes);
-            if (source.Count > 0) sources.Enqueue(source, sourcePriority + ChargeOf(log));
+            if (source.Count > 0) sources.Enqueue(source, (sourcePriority.Size + ChargeOf(log), source.Peek().To));
             namespaces.Enqueue(sources, priority + ChargeOf(log));
         }
     }

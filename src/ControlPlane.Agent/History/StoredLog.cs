@@ -43,6 +43,12 @@ internal sealed record StoredLog(string Id, string Namespace, DateTimeOffset Cre
     [JsonIgnore]
     public string? PodStem { get; init; }
 
+    /// <summary>The process of an app, or else the pod's top owner, or else the pod.</summary>
+    [JsonIgnore]
+    public string? Workload => Source
+        ?? Owners?.FirstOrDefault(owner => owner.StartsWith("WorkflowRun/", StringComparison.Ordinal))
+        ?? Owners?.LastOrDefault();
+
     public bool BelongsTo(NamespaceIdentity? current) =>
         NamespaceUid is null ? CreatedAt >= current?.CreatedAt : NamespaceUid == current?.Uid;
 

@@ -40,6 +40,7 @@ internal sealed class ChunkIndex(SafeFileHandle file) : IDisposable
 
     // The records around the last lookup.
     private ChunkRecord[] _window = [];
+    private long _windowStart;
 
     private long Count => RandomAccess.GetLength(file) / ChunkRecord.SizeBytes;
 
@@ -62,23 +63,23 @@ internal sealed class ChunkIndex(SafeFileHandle file) : IDisposable
     /// <summary>Returns the chunk that contains an offset of the log.</summary>
     public LogChunk At(long offset)
     {
-        if (_window.Length == 0 || offset < _window[0].Offset || offset >= _window[^1].Offset)
-        {
-            var first = Math.Max(0, CountUpTo(offset) - (WindowRecordsMax / 2));
-            _window = new ChunkRecord[Math.Min(WindowRecordsMax, Count - first)];
-            RandomAccess.Read(file, MemoryMarshal.AsBytes(_window.AsSpan()), first * ChunkRecord.SizeBytes);
-        }
-
-        var next = 0;
-        for (var step = WindowRecordsMax; step > 0; step /= 2)
-        {
-            if (next + step <= _window.Length && _window[next + step - 1].Offset <= offset) next += step;
-        }
-
+        var next = Seek(offset);
         var end = next < _window.Length ? _window[next].Offset : long.MaxValue;
         if (next == 0) return LogChunk.Unindexed with { End = end };
         var record = _window[next - 1];
         return new(record.Offset, end, record.Stream == ChunkRecord.Stderr, record.Time);
+    }
+
+    /// <inheritdoc cref="LogSource.RunAt"/>
+    public (bool IsStderr, long End) RunAt(long offset, long limit)
+    {
+        var next = Seek(offset);
+        var stream = next == 0 ? ChunkRecord.Stdout : _window[next - 1].Stream;
+        while (next < _window.Length - 1 && _window[next].Stream == stream && _window[next].Offset < limit) next++;
+
+        // After a power loss, records can be zeros.
+        var end = next < _window.Length ? Math.Clamp(_window[next].Offset, offset, limit) : limit;
+        return (stream == ChunkRecord.Stderr, end);
     }
 
     /// <summary>Returns the offset of the log from which on its records fit into a size.</summary>
@@ -90,6 +91,36 @@ internal sealed class ChunkIndex(SafeFileHandle file) : IDisposable
         0, (CountUpTo(offset) - 1) * ChunkRecord.SizeBytes);
 
     public void Dispose() => file.Dispose();
+
+    /// <summary>Moves the window to an offset, and returns the index in it of the first later chunk.</summary>
+    private int Seek(long offset)
+    {
+        // Most readers go forward, which needs no bisection.
+        if (_window.Length == WindowRecordsMax && offset >= _window[^1].Offset)
+        {
+            Load(_windowStart + WindowRecordsMax - 1);
+        }
+
+        if (_window.Length == 0 || offset < _window[0].Offset || offset >= _window[^1].Offset)
+        {
+            Load(Math.Max(0, CountUpTo(offset) - (WindowRecordsMax / 2)));
+        }
+
+        var next = 0;
+        for (var step = WindowRecordsMax; step > 0; step /= 2)
+        {
+            if (next + step <= _window.Length && _window[next + step - 1].Offset <= offset) next += step;
+        }
+
+        return next;
+    }
+
+    private void Load(long first)
+    {
+        _windowStart = first;
+        Array.Resize(ref _window, (int)Math.Clamp(Count - first, 0, WindowRecordsMax));
+        RandomAccess.Read(file, MemoryMarshal.AsBytes(_window.AsSpan()), first * ChunkRecord.SizeBytes);
+    }
 
     /// <summary>Returns the number of chunks that start at or before an offset.</summary>
     private long CountUpTo(long offset)

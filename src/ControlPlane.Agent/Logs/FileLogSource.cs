@@ -47,6 +47,9 @@ internal sealed class FileLogSource : LogSource
     public override LogChunk ChunkAt(long offset) =>
         (_chunks ??= ChunkIndex.Open(_stem))?.At(offset) ?? LogChunk.Unindexed;
 
+    public override (bool IsStderr, long End) RunAt(long offset, long limit) =>
+        _chunks?.RunAt(offset, limit) ?? base.RunAt(offset, limit);
+
     public override DateTimeOffset? TimeOf(long offset)
     {
         if (_chunks?.At(offset).Time is { } exact) return exact;

@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
+using System.Text.Unicode;
+using ControlPlane.Api.Clients;
 
 namespace ControlPlane.Agent.Logs;
 
@@ -25,7 +27,10 @@ internal readonly record struct OutputLine(
 /// </summary>
 internal sealed class LineReader : IDisposable
 {
-    private const int InputSizeBytes = 32 * 1024;
+    private const int InputSizeBytes = 64 * 1024;
+
+    // The lines that are searched or sent at once. After a match, each of them is searched again.
+    private const int BlockBytesMax = 8 * 1024;
 
     // Without this, the search in a silent stream would read the whole index.
     private const int ChunksSearchedMax = 4096;
@@ -38,6 +43,9 @@ internal sealed class LineReader : IDisposable
     private ReadOnlyMemory<byte> _input;
     private LogChunk _chunk;
     private long _offset;
+
+    // The end of a block that must be read line by line.
+    private long _singleLinesEnd;
     private bool _isPastTimeline;
 
     /// <param name="lineBytesMax">A longer line is returned in parts, which lack a newline.</param>
@@ -81,6 +89,48 @@ internal sealed class LineReader : IDisposable
 
         line = default;
         return false;
+    }
+
+    /// <summary>
+    /// Skips buffered lines that do not match, a block at a time. Leaves to <see cref="TryRead"/> the blocks with a
+    /// match, and the lines that are long or that the other stream interrupts.
+    /// </summary>
+    public void SkipLinesWithout(LogGrep grep)
+    {
+        while (_offset >= _singleLinesEnd && !_input.IsEmpty)
+        {
+            var run = _source.RunAt(_offset, _offset + Math.Min(_input.Length, BlockBytesMax));
+            if ((run.IsStderr ? _stderr : _stdout).Length > 0) return;
+            var length = _input.Span[..(int)(run.End - _offset)].LastIndexOf((byte)'\n') + 1;
+            if (length == 0 || grep.IsIn(_input.Span[..length]))
+            {
+                _singleLinesEnd = _offset + length;
+                return;
+            }
+
+            _offset += length;
+            _input = _input[length..];
+        }
+    }
+
+    /// <summary>
+    /// Reads buffered lines of one indexed chunk, up to an offset. They are whole, valid UTF-8, and have no carriage
+    /// return. Returns false if the next line needs <see cref="TryRead"/>.
+    /// </summary>
+    public bool TryReadBlock(long limit, out OutputLine block)
+    {
+        block = default;
+        if (_input.IsEmpty || _offset < _singleLinesEnd) return false;
+        if (_offset >= _chunk.End) _chunk = _source.ChunkAt(_offset);
+        if (_chunk.Time is null || (_chunk.IsStderr ? _stderr : _stdout).Length > 0) return false;
+        var lengthMax = Math.Clamp(Math.Min(_chunk.End, limit) - _offset, 0, Math.Min(_input.Length, BlockBytesMax));
+        var bytes = _input[..(_input.Span[..(int)lengthMax].LastIndexOf((byte)'\n') + 1)];
+        _singleLinesEnd = _offset + bytes.Length;
+        if (bytes.IsEmpty || bytes.Span.Contains((byte)'\r') || !Utf8.IsValid(bytes.Span)) return false;
+        block = new(bytes, new LogRange(_offset, _offset + bytes.Length), _chunk.IsStderr, _chunk.Time);
+        _offset += bytes.Length;
+        _input = _input[bytes.Length..];
+        return true;
     }
 
     /// <summary>Returns the older of the unfinished lines. Returns false if there is none.</summary>

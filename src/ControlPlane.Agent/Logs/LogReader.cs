@@ -21,6 +21,9 @@ internal static class LogReader
 {
     private const int ChunkSizeBytes = 32 * 1024;
 
+    // A server's flow control counts chunks, so this bounds its memory.
+    private const int ChunkBytesMax = 2 * ChunkSizeBytes;
+
     // Bounds a request's memory. The other stream can interrupt a longer line.
     private const int LineBytesMax = 256 * 1024;
 
@@ -69,7 +72,11 @@ internal static class LogReader
 
             var chunk = output.Bytes.WrittenMemory[..(int)Math.Min(output.Bytes.WrittenCount, left)];
             left -= chunk.Length;
-            if (!chunk.IsEmpty) yield return chunk;
+            for (var sent = 0; sent < chunk.Length; sent += ChunkBytesMax)
+            {
+                yield return chunk.Slice(sent, Math.Min(ChunkBytesMax, chunk.Length - sent));
+            }
+
             if (isAtEnd && isLast) yield break;
             if (chunk.IsEmpty) await waitForMore!(cancellationToken);
         }

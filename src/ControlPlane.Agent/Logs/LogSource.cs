@@ -12,6 +12,13 @@ internal abstract class LogSource : IDisposable
     /// <summary>Returns the chunk that contains an offset. See <see cref="ChunkIndex"/>.</summary>
     public virtual LogChunk ChunkAt(long offset) => LogChunk.Unindexed;
 
+    /// <summary>Returns the stream at an offset, and an end up to a limit before which it does not change.</summary>
+    public virtual (bool IsStderr, long End) RunAt(long offset, long limit)
+    {
+        var chunk = ChunkAt(offset);
+        return (chunk.IsStderr, Math.Min(chunk.End, limit));
+    }
+
     /// <summary>Reads from an offset.</summary>
     /// <returns>The number of bytes read, or 0 at the current end.</returns>
     public abstract int Read(long offset, Span<byte> buffer);

@@ -1,6 +1,8 @@
 using System.Net;
+using ControlPlane.Agent.Networking.Floating;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;

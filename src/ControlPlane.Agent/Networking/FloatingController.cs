@@ -1,8 +1,9 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Lifecycle;
+using ControlPlane.Agent.Networking.Floating;
+using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
@@ -79,7 +80,7 @@ internal sealed class FloatingController(
     {
         await Task.WhenAny(network.WhenRouted, _labeled.Task, _planned.Task).WaitAsync(cancellationToken);
         await using var group = new InformerGroup(client, time);
-        var switches = group.Watch(ClusterFeature.Key);
+        var switches = group.WatchSettings();
         var wasCandidate = _planned.Task.IsCompleted || new Keepalived(data).Exists;
         while (!wasCandidate && Setting() is null) await group.WaitAsync(null, cancellationToken);
         var nodes = group.Watch(_node);
@@ -99,7 +100,7 @@ internal sealed class FloatingController(
             await group.WaitAsync(_planned.Task.IsCompleted ? Interval : null, cancellationToken);
         }
 
-        string? Setting() => FloatingAddress.Of(switches.Views<ConfigMap>().FirstOrDefault());
+        string? Setting() => switches.Settings().FloatingAddress;
     }
 
     private async Task PublishAsync(Node node, CancellationToken cancellationToken)

@@ -3,10 +3,18 @@ using System.Collections.Immutable;
 using System.Net;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Networking.Dns;
+using ControlPlane.Agent.Networking.Firewall;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Networking.Peers;
+using ControlPlane.Agent.Networking.Policies;
+using ControlPlane.Agent.Networking.Services;
+using ControlPlane.Agent.Networking.State;
+using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
@@ -125,9 +133,9 @@ internal sealed class HostNetworking(
     public async Task<TunnelReport> ProbeAsync(CancellationToken cancellationToken) =>
         await TunnelProbe.RunAsync(_tunnel, cancellationToken) with { DroppedSenders = Senders.Dropped };
 
-    public PeerMonitor NewPeerMonitor(Func<bool> abortsConnections)
+    public PeerMonitor NewPeerMonitor(Func<ClusterSettings> settings)
     {
-        var orphans = new OrphanedConnections(() => abortsConnections() ? _rules.Wanted : null, _tunnel.PeerOf,
+        var orphans = new OrphanedConnections(settings, () => _rules.Wanted, _tunnel.PeerOf,
             address => _byPodUid.Values.FirstOrDefault(network => network.Address.Equals(address)), time, logger);
         return new PeerMonitor(new TunnelTraffic(_tunnel, _rules, time), orphans, time, logger);
     }
@@ -432,6 +440,7 @@ internal sealed class HostNetworking(
 
     private void ApplyClusterPods()
     {
+        _resolver.Ranges = _cluster;
         var pods = ImmutableArray.CreateRange(_cluster.Pods, range => ApiAddresses.Range(range.ToString())!.Value);
         _firewall.ClusterPodCidrs = pods;
         _rules.SetClusterPodCidrs(pods);
@@ -450,7 +459,10 @@ internal sealed class HostNetworking(
                 var last = File.Exists(file) ? File.ReadAllLines(file) : [];
                 int PortAt(int line) => ushort.TryParse(last.ElementAtOrDefault(line), out var port) ? port : 0;
                 _dnsServer = new(_resolver, PortAt(0), PortAt(1), time, logger);
-                File.WriteAllText(file, $"{_dnsServer.Udp.Port}\n{_dnsServer.Tcp.Port}\n");
+
+                // Only if they have changed, because the disk may be full.
+                string[] ports = [$"{_dnsServer.Udp.Port}", $"{_dnsServer.Tcp.Port}"];
+                if (!ports.SequenceEqual(last)) File.WriteAllLines(file, ports);
             }
 
             return

@@ -1,5 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Networking.Services;
+using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
@@ -36,7 +38,7 @@ internal sealed class LoadBalancerController(
             // Until the first LoadBalancer exists, this is the only watch.
             var services = group.Watch(CompactQuery.LoadBalancers);
             if (!network.HasCachedLoadBalancers) await group.WaitAsync(null, cancellationToken);
-            var switches = group.Watch(ClusterFeature.Key);
+            var switches = group.WatchSettings();
             var nodes = group.Watch(_node);
             var slices = group.Watch(CompactQuery.EndpointSlices, isRelevant: change =>
                 services.Cache.InNamespace(change.Latest.Namespace!).Any());
@@ -47,10 +49,10 @@ internal sealed class LoadBalancerController(
                 try
                 {
                     if (nodes.Views<Node>() is not [var node]) continue;
-                    network.Budgets.SetFeatures(switches.Views<ConfigMap>());
-                    var isEnabled = switches.Views<ConfigMap>().Exists(ClusterFeature.LoadBalancer.IsEnabledIn)
+                    network.Budgets.Apply(switches.Settings());
+                    var isEnabled = switches.Settings().IsEnabled(ClusterFeature.LoadBalancer)
                         && node.Metadata.Labels?.ContainsKey(ExcludeLabel) != true;
-                    var isChecked = switches.Views<ConfigMap>().Exists(ClusterFeature.HealthCheckPorts.IsEnabledIn);
+                    var isChecked = switches.Settings().IsEnabled(ClusterFeature.HealthCheckPorts);
                     var all = services.Views<Service>();
                     var endpoints = slices.Views<EndpointSlice>();
                     var problems = await health.SetAsync(isChecked ? all : [], endpoints);

@@ -1,7 +1,12 @@
 using System.Net;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Networking.Firewall;
+using ControlPlane.Agent.Networking.Floating;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Networking.Policies;
+using ControlPlane.Agent.Networking.State;
+using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking;

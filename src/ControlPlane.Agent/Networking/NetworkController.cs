@@ -1,6 +1,9 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Networking.Netlink;
+using ControlPlane.Agent.Networking.Policies;
+using ControlPlane.Agent.Networking.State;
+using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Errors;
@@ -36,7 +39,7 @@ internal sealed class NetworkController(
     private readonly EventRecorder _events = new(client, time, logger, network.NodeName);
     private readonly Dictionary<string, string> _repairErrors = [];
     private volatile Node? _node;
-    private volatile bool _abortsConnections;
+    private volatile ClusterSettings _settings = ClusterSettings.Absent;
 
     // The pod CIDRs that were outside the cluster's ranges when those were last read.
     private HashSet<string?> _foreignRanges = [];
@@ -98,7 +101,7 @@ internal sealed class NetworkController(
         tasks.Run("peer-monitor", async stopping =>
         {
             await network.WhenUsed.WaitAsync(stopping);
-            await network.NewPeerMonitor(() => _abortsConnections).RunAsync(stopping);
+            await network.NewPeerMonitor(() => _settings).RunAsync(stopping);
         });
         tasks.Run("load-balancers",
             new LoadBalancerController(client, network, WarningsOf("load-balancer"), time, logger).RunAsync);
@@ -109,7 +112,7 @@ internal sealed class NetworkController(
         tasks.Run("node-routes", stopping => SyncLoopAsync(network.WhenRouted, group =>
         {
             var nodes = group.Watch(CompactQuery.Nodes);
-            var switches = group.Watch(ClusterFeature.Key);
+            var switches = group.WatchSettings();
             return ([nodes], () => SetNodesAsync(nodes.Views<Node>(), switches, stopping));
         }, "pods on other nodes", stopping));
     }
@@ -120,16 +123,14 @@ internal sealed class NetworkController(
         var slices = group.Watch(CompactQuery.EndpointSlices);
 
         // Not awaited, because servers of older releases deny this watch. Until it syncs, the cached switch applies.
-        var switches = group.Watch(ClusterFeature.Key);
-        var hadSwitches = false;
+        var switches = group.WatchSettings();
         return ([services, slices], Apply);
 
         Task Apply()
         {
-            var found = switches.Views<ConfigMap>();
-            if (found.Count > 0 || hadSwitches) network.Budgets.SetFeatures(found);
-            hadSwitches = found.Count > 0;
-            _abortsConnections = found.Exists(ClusterFeature.DeadConnections.IsEnabledIn);
+            var settings = switches.Settings();
+            if (settings.Exists || (switches.HasSynced && _settings.Exists)) network.Budgets.Apply(settings);
+            _settings = settings;
             warnings.Report(network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),
                 (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
                     service.Metadata.Namespace, service.Metadata.Name)));
@@ -148,11 +149,10 @@ internal sealed class NetworkController(
         }
 
         _foreignRanges = foreign;
-        var settings = switches.HasSynced ? switches.Views<ConfigMap>().FirstOrDefault()
-            : await ReadSwitchesAsync(cancellationToken);
+        var settings = switches.HasSynced ? switches.Settings() : await ReadSettingsAsync(cancellationToken);
 
         // Deleting the ConfigMap does not end the encryption.
-        network.SetNodes(nodes, settings is null ? null : PodEncryption.IsEnabledIn(settings.Data));
+        network.SetNodes(nodes, settings.Exists ? settings.EncryptsPodTraffic : null);
         var own = nodes.Find(node => node.Metadata.Name == network.NodeName);
         if (own is null || WireGuardLink.KeyOf(own) == network.PublicKey) return;
         var annotations = new JsonObject { [PodEncryption.KeyAnnotation] = network.PublicKey };
@@ -160,16 +160,16 @@ internal sealed class NetworkController(
         await client.MergePatchAsync(new(Node.Resource, null, network.NodeName), patch, cancellationToken);
     }
 
-    private async Task<ConfigMap?> ReadSwitchesAsync(CancellationToken cancellationToken)
+    private async Task<ClusterSettings> ReadSettingsAsync(CancellationToken cancellationToken)
     {
         try
         {
-            return await client.FindAsync<ConfigMap>(ClusterFeature.Key, cancellationToken);
+            return await client.GetSettingsAsync(cancellationToken);
         }
         catch (ApiException denied) when (denied.Status.Code == 403)
         {
             // The server is of a release that cannot encrypt.
-            return null;
+            return ClusterSettings.Absent;
         }
     }
 

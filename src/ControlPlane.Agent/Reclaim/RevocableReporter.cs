@@ -90,6 +90,6 @@ internal sealed class RevocableReporter(
     }
 
     // The watch starts when there is first something to offer.
-    private bool IsEnabled() => (_switches ??= _informers.Watch(ClusterFeature.Key))
-        .Views<ConfigMap>().Exists(ClusterFeature.Reclaim.IsEnabledIn);
+    private bool IsEnabled() => (_switches ??= _informers.WatchSettings())
+        .Settings().IsEnabled(ClusterFeature.Reclaim);
 }

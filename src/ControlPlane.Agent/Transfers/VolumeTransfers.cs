@@ -1,10 +1,13 @@
 using System.Collections.Concurrent;
 using System.IO.Compression;
 using System.Net.WebSockets;
+using System.Text;
 using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Results;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
@@ -13,8 +16,9 @@ using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Transfers;
 
-/// <summary>Serves the sessions in which the leader copies a local volume from or to this node (ADR 144).</summary>
-internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceClient client, TimeProvider time)
+/// <summary>Serves the sessions that copy a local volume from or to this node, or read job results (ADR 144).</summary>
+internal sealed class VolumeTransfers(
+    VolumeDirectories directories, ResultStore results, IResourceClient client, TimeProvider time)
 {
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(1);
 
@@ -47,6 +51,12 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
     {
         try
         {
+            if (request.VolumeOperation is TaskResult.List or TaskResult.Export or TaskResult.Delete)
+            {
+                await ServeResultsAsync(session, request);
+                return session.Progress with { Digest = "" };
+            }
+
             var volume = (await client.GetAsync(new(PersistentVolume.Resource, null, request.Volume!), session.Stop))
                 .As<PersistentVolume>();
             var path = directories.PathOf(volume);
@@ -69,6 +79,29 @@ internal sealed class VolumeTransfers(VolumeDirectories directories, IResourceCl
         {
             // Whatever the error, the leader must get it.
             return session.Progress with { Error = failure.Message };
+        }
+    }
+
+    private async Task ServeResultsAsync(Session session, SessionRequest request)
+    {
+        if (request.VolumeOperation == TaskResult.Export)
+        {
+            var path = results.Find(request.Namespace, request.Volume!);
+            await ExportAsync(session, path ?? throw new IOException("the result has expired or was deleted"), ".");
+            return;
+        }
+
+        var stored = results.List(request.Namespace);
+        if (request.VolumeOperation == TaskResult.List)
+        {
+            using var lines = new MemoryStream(Encoding.ASCII.GetBytes(string.Join('\n', stored)));
+            await session.Channel.SendArchiveAsync(lines, session.Stop);
+            return;
+        }
+
+        foreach (var result in stored.Where(one => $"{one.JobUid}" == request.Volume))
+        {
+            await Task.Run(() => results.Delete(request.Namespace, result), session.Stop);
         }
     }
 

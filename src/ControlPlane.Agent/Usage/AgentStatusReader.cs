@@ -15,6 +15,9 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
     /// <summary>Null for simulated nodes.</summary>
     public HostNetworking? Network { get; init; }
 
+    /// <summary>Null for simulated nodes.</summary>
+    public DiskProbe? Disk { get; init; }
+
     public async Task<AgentStatus> ReadAsync(bool probesPeers, CancellationToken cancellationToken)
     {
         var tunnel = probesPeers && Network is not null ? await Network.ProbeAsync(cancellationToken) : null;
@@ -29,6 +32,7 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
             DiskSizeBytes = disk.TotalSize,
             DiskFreeBytes = disk.AvailableFreeSpace,
             DiskInodes = inodes.Total > 0 ? new(inodes.Total, inodes.Total - inodes.Free, inodes.Free) : null,
+            DiskStallSeconds = Disk?.Stall.TotalSeconds ?? 0,
             CertificateExpires = (client as HttpResourceClient)?.Connection.Config.ClientCertificate?.Invoke().NotAfter,
             PullCount = count,
             FailedPullCount = failedCount,

@@ -9,6 +9,9 @@ namespace ControlPlane.Agent.Usage;
 /// <summary>Adds up the usage of each app's processes, and stores a line for each minute. Not thread-safe.</summary>
 internal sealed class AppUsageRecorder(HistoryStore history)
 {
+    // An exit is seen once its container runs again, after up to five minutes of back-off. Readers drop repetitions.
+    private const int ExitAgeMinutesMax = 6;
+
     private readonly Dictionary<(string Namespace, string App), Sums> _apps = [];
     private long _minute;
 
@@ -24,7 +27,7 @@ internal sealed class AppUsageRecorder(HistoryStore history)
     {
         // A database has no process label, and a build no controller.
         if (pod.Metadata is not { Labels: { } labels, ControllerRef: not null }) return;
-        if (!labels.ContainsKey(AppLabels.Process)) return;
+        if (labels.GetValueOrDefault(AppLabels.Process) is not { } process) return;
         if (labels.GetValueOrDefault(AppLabels.App) is not { Length: > 0 } app) return;
 
         var key = (pod.Metadata.Namespace!, app);
@@ -32,6 +35,18 @@ internal sealed class AppUsageRecorder(HistoryStore history)
         sums.CpuMilliseconds += (long)sample.CpuMilli * sample.Seconds;
         sums.RoundBytes += sample.MemoryBytes;
         sums.PeakBytes = Math.Max(sums.PeakBytes, sums.RoundBytes);
+
+        var limitBytes = PodTotals.Limits(pod.Spec).GetValueOrDefault("memory").Value;
+        var largest = sums.Processes.GetValueOrDefault(process);
+        if (sample.MemoryBytes >= largest.PeakBytes) sums.Processes[process] = (sample.MemoryBytes, limitBytes);
+        foreach (var status in pod.Status.ContainerStatuses)
+        {
+            if (status.LastState.Terminated is not { FinishedAt: { } time } end) continue;
+            var minute = AppSample.MinuteOf(time);
+            if (_minute - minute > ExitAgeMinutesMax) continue;
+            long[] values = [time.Second, (uint)end.ExitCode, end.Reason == "OOMKilled" ? 1 : 0];
+            sums.Exits.Add(new AppSample(AppSample.ExitPrefix + process, minute, values).Format());
+        }
     }
 
     public void Flush(DateTimeOffset now)
@@ -41,7 +56,14 @@ internal sealed class AppUsageRecorder(HistoryStore history)
             foreach (var ((@namespace, app), sums) in _apps)
             {
                 var sample = new AppSample(AppSample.Usage, _minute, [sums.CpuMilliseconds, sums.PeakBytes]);
-                history.Append(@namespace, app, HistoryQuery.Metrics, [(now, sample.Format())]);
+                List<string> lines = [sample.Format(), .. sums.Exits];
+                foreach (var (process, (peakBytes, limitBytes)) in sums.Processes)
+                {
+                    var memory = new AppSample(AppSample.MemoryPrefix + process, _minute, [peakBytes, limitBytes]);
+                    lines.Add(memory.Format());
+                }
+
+                history.Append(@namespace, app, HistoryQuery.Metrics, [.. lines.Select(line => (now, line))]);
             }
         }
         catch (IOException)
@@ -54,6 +76,11 @@ internal sealed class AppUsageRecorder(HistoryStore history)
 
     private sealed class Sums
     {
+        /// <summary>The largest container of each process. A limit of 0 is none.</summary>
+        public Dictionary<string, (long PeakBytes, long LimitBytes)> Processes { get; } = [];
+
+        public HashSet<string> Exits { get; } = [];
+
         public long CpuMilliseconds { get; set; }
 
         public long RoundBytes { get; set; }

@@ -1,6 +1,7 @@
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Results;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Platform;
@@ -23,6 +24,9 @@ internal sealed class StorageLimitMonitor(
 
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
 
+    /// <summary>If set, also bounds the output that running tasks will add to it.</summary>
+    public ResultStore? Results { get; init; }
+
     public void Start() => tasks.Run(TaskName, async stopping =>
     {
         for (var pause = TimeSpan.Zero; ;)
@@ -35,9 +39,24 @@ internal sealed class StorageLimitMonitor(
                 if (await FindExcessAsync(actor, stopping) is not { } message) return;
                 runner.Evict(actor, StopCause.DiskShort, message);
             });
+            if (Results is not null) LimitOutputs(Results, running);
             pause = time.GetElapsedTime(started) * PauseFactor;
         }
     });
+
+    // Tasks that start below the limit may exceed it, but stored results cannot be reclaimed from a full disk.
+    private void LimitOutputs(ResultStore results, IEnumerable<PodActor> running)
+    {
+        var writers = running.Select(actor => (Actor: actor, Path: results.OutputOf(actor.Pod)))
+            .Where(one => Directory.Exists(one.Path)).Select(one => (one.Actor, Bytes: ResultStore.SizeOf(one.Path!)));
+        foreach (var team in writers.GroupBy(one => one.Actor.Pod.Metadata.Namespace!))
+        {
+            var totalBytes = results.UsedBytes(team.Key) + team.Sum(one => one.Bytes);
+            if (totalBytes / 2 <= results.LimitBytes) continue;
+            runner.Evict(team.MaxBy(one => one.Bytes).Actor, StopCause.DiskShort, "The namespace's results exceed "
+                + $"twice this node's limit of {ByteSize.Format(results.LimitBytes)}; write large files to a volume");
+        }
+    }
 
     /// <returns>The eviction message, or null if the pod is within its limits.</returns>
     private async Task<string?> FindExcessAsync(PodActor actor, CancellationToken cancellationToken)

@@ -35,16 +35,19 @@ internal sealed record HistoryQuery(string Namespace)
     /// <summary>Exclusive.</summary>
     public DateTimeOffset? Until { get; init; }
 
-    /// <summary>A string that a line must contain, in any case.</summary>
+    /// <summary>A string that a line must contain. See <see cref="LogGrep"/>.</summary>
     public string? Grep { get; init; }
 
     /// <summary>The number of lines to return from the end. Notices do not count.</summary>
     public long? Tail { get; init; }
 
+    /// <summary>Whether the response may have records with <see cref="HistoryLine.IsBlock"/>.</summary>
+    public bool AllowsBlocks { get; init; }
+
     public bool Covers(DateTimeOffset time) => !(time < Since) && !(time >= Until);
 
-    public bool Matches(ReadOnlySpan<char> text) =>
-        Grep is null || text.Contains(Grep, StringComparison.OrdinalIgnoreCase);
+    /// <summary>For many lines, keep a <see cref="LogGrep"/> instead.</summary>
+    public bool Matches(ReadOnlySpan<char> text) => Grep is null || new LogGrep(Grep).IsIn(text);
 
     /// <summary>Returns a key by which the lines of the response ascend.</summary>
     public long OrderOf(DateTimeOffset time) => Tail is null ? time.UtcTicks : -time.UtcTicks;
@@ -64,11 +67,11 @@ internal enum HistoryKind
     /// <summary>A notice that a node's lines are missing, with the reason.</summary>
     MissingNode,
 
-    /// <summary>The first record of a response, which has only the server's time.</summary>
+    /// <summary>The first record of a response, with the server's time and the number of agents.</summary>
     Start,
 }
 
-/// <summary>One record of a response, which is JSON Lines.</summary>
+/// <summary>One record of a response. See <see cref="HistoryEncoder"/>.</summary>
 internal sealed record HistoryLine(DateTimeOffset Time, HistoryKind Kind, string Text)
 {
     /// <summary>The text of a <see cref="HistoryKind.MissingNode"/> whose pods <c>pods/log</c> can read.</summary>
@@ -89,6 +92,19 @@ internal sealed record HistoryLine(DateTimeOffset Time, HistoryKind Kind, string
     /// <summary>Increases with each line of one <see cref="Log"/>.</summary>
     public long Offset { get; init; }
 
+    /// <summary>
+    /// In <see cref="HistoryKind.Start"/>, how many <see cref="HistoryKind.MissingNode"/> notices follow if no agent
+    /// responds. Null from a server of 0.5.
+    /// </summary>
+    public int? AgentCount { get; init; }
+
+    /// <summary>
+    /// Whether the text has the lines of one write, each ended by a carriage return, and <see cref="Offset"/> is where
+    /// the first starts. Only a client splits such a block, so agents and servers do no work per line.
+    /// </summary>
+    [JsonIgnore]
+    public bool IsBlock { get; init; }
+
     /// <summary>The name to show in front of the text.</summary>
     [JsonIgnore]
     public string Label => Pod ?? Source ?? Node ?? "";
@@ -102,7 +118,11 @@ internal sealed record HistoryLine(DateTimeOffset Time, HistoryKind Kind, string
 internal sealed record NamespaceIdentity(string Uid, DateTimeOffset CreatedAt);
 
 /// <summary>What a server sends to an agent.</summary>
-internal sealed record HistoryRequest(HistoryQuery Query, NamespaceIdentity Namespace);
+internal sealed record HistoryRequest(HistoryQuery Query, NamespaceIdentity Namespace)
+{
+    /// <summary>Whether the server reads the compact form of <see cref="HistoryEncoder"/>.</summary>
+    public bool IsCompact { get; init; }
+}
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, UseStringEnumConverter = true,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]

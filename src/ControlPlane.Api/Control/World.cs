@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -26,6 +27,10 @@ public abstract class World
 
     /// <summary>The time of this reconcile, in UTC.</summary>
     public abstract DateTimeOffset Now { get; }
+
+    /// <summary>The cluster's settings. The interest must include ConfigMaps.</summary>
+    internal ClusterSettings Settings =>
+        ClusterSettings.Of(Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name));
 
     /// <summary>Returns the object, or null if it does not exist.</summary>
     public abstract T? Get<T>(string? @namespace, string name) where T : class, IResource<T>;

@@ -10,6 +10,7 @@ using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.DaemonSets;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Devices;
 using ControlPlane.Api.Kinds.Events;
@@ -110,6 +111,7 @@ public static class KindTable
 
         new("certificates.k8s.io/v1/certificatesigningrequests", null, new CertificateSigningRequestRules(),
             "approval", "status"),
+        new("controlplane.dev/v1/databaseservers", typeof(DatabaseServer), new DatabaseServerRules(), "status"),
         new("controlplane.dev/v1/frameworks", typeof(Framework), new FrameworkRules(), "status"),
         new("controlplane.dev/v1/imagetags", typeof(ImageTag), new ImageTagRules()),
         new("controlplane.dev/v1/offers", typeof(Offer), new OfferRules(), OfferResponse.Subresource),

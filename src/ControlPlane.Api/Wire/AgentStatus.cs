@@ -21,6 +21,9 @@ public sealed record AgentStatus
     /// <summary>The inodes of that file system. Null if it has no limit, and from older agents.</summary>
     public VolumeAmounts? DiskInodes { get; init; }
 
+    /// <summary>How long a write to that file system has been blocked. Zero from older agents.</summary>
+    public double DiskStallSeconds { get; init; }
+
     /// <summary>Null if the agent has no client certificate.</summary>
     public DateTimeOffset? CertificateExpires { get; init; }
 

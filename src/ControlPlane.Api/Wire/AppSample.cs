@@ -15,6 +15,12 @@ internal sealed record AppSample(string Kind, long Minute, long[] Values)
     /// <summary>The values are the CPU time in milliseconds and the peak memory in bytes.</summary>
     public const string Usage = "usage";
 
+    /// <summary>Precedes a process's name. The values are the peak and the limit of one container, in bytes.</summary>
+    public const string MemoryPrefix = "memory:";
+
+    /// <summary>Precedes a process's name. The values are the second, the exit code, and 1 for an OOM kill.</summary>
+    public const string ExitPrefix = "exit:";
+
     // Keeps the sums of a week from overflowing, whatever a damaged line has.
     private const long ValueMax = 1L << 46;
 

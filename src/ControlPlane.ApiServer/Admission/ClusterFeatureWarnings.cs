@@ -57,12 +57,13 @@ internal static class ClusterFeatureWarnings
 
     private static void CheckIngress(AdmissionRequest request)
     {
-        var name = request.Object.TextOrNull("spec", "ingressClassName");
+        var inSpec = request.Object.TextOrNull("spec", "ingressClassName");
+        var name = inSpec ?? request.Object.TextOrNull("metadata", "annotations", IngressRules.LegacyClassAnnotation);
         if (name is null or BuiltInIngress.ClassName) Require(request, ClusterFeature.Ingress, "spec");
-        else if (request.View.Find(IngressClassView.Resource, null, name) is null)
+        else if (request.View.Find(IngressClassView.Resource, null, name) is null
+            && BuiltInIngress.DescribeMissingClass(name, [], request.View.Settings()) is { } problem)
         {
-            request.Warnings.Add($"spec.ingressClassName: there is no IngressClass \"{name}\"; install its "
-                + $"controller, or use the built-in class \"{BuiltInIngress.ClassName}\"");
+            request.Warnings.Add($"{(inSpec is null ? "metadata.annotations" : "spec.ingressClassName")}: {problem}");
         }
     }
 
@@ -92,10 +93,17 @@ internal static class ClusterFeatureWarnings
     {
         var spec = request.Object.Object("spec") ?? [];
         var external = spec.Texts("externalIPs");
-        if (external.Except(ExternalIpRanges.Of(request.View.Switches()).Allowed(external)).FirstOrDefault() is { } ip)
+        if (external.Except(ExternalIpRanges.Of(request.View.Settings()).Allowed(external)).FirstOrDefault() is { } ip)
         {
             request.Warnings.Add($"spec.externalIPs: {ip} has no effect; an administrator can add its range to "
                 + $"{ExternalIpRanges.Key} in the ConfigMap {ClusterFeature.Key.Namespace}/{ClusterFeature.Key.Name}");
+        }
+
+        var aliases = request.Object.Text("metadata", "annotations", ServiceAliases.Annotation);
+        if (aliases != string.Join(',', ServiceAliases.Parse(aliases)))
+        {
+            request.Warnings.Add($"{ServiceAliases.Annotation}: part of \"{Excerpt.Of(aliases, 60)}\" has no effect; "
+                + $"list at most {ServiceAliases.CountMax} lowercase DNS names, separated only by commas");
         }
 
         // The built-in load balancer needs no health check: it publishes only the nodes that have a ready pod.
@@ -112,6 +120,12 @@ internal static class ClusterFeatureWarnings
         {
             request.Warnings.Add("spec.ports: a load balancer with an SCTP port gets no address; move that port to a "
                 + "Service of type NodePort");
+        }
+
+        var exposure = FloatingAddress.ExposureOf(request.View.Settings().FloatingAddress);
+        if (exposure is not null && !spec.Texts("loadBalancerSourceRanges").Any())
+        {
+            request.Warnings.Add($"spec.type: {exposure}");
         }
 
         if (spec.Has("loadBalancerIP"))

@@ -70,8 +70,10 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
     {
         if (!request.View.IsEnabled(ClusterFeature.Ingress)) return null;
         var ingress = request.Object.Deserialize(IngressView.TypeInfo)!;
-        var isServed = BuiltInIngress.Select([ingress], All<IngressClassView>(request, null)).Count > 0;
-        return isServed ? IngressPolicy.Of(ingress) : null;
+        var settings = request.View.Settings();
+        if (BuiltInIngress.Select([ingress], All<IngressClassView>(request, null), settings).Count == 0) return null;
+        return IngressPolicy.Of(ingress, settings,
+            host => All<IngressView>(request, ingress.Metadata.Namespace).Any(other => other.Hosts.Contains(host)));
     }
 
     private List<Lease> ProxiesOf(AdmissionRequest request) => [.. All<Lease>(request, BuiltInIngress.Namespace)

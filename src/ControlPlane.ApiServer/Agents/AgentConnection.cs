@@ -109,12 +109,13 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     public async Task<AgentResponse> RequestAsync(AgentStreamMessage request, CancellationToken cancellationToken)
     {
         var id = Interlocked.Increment(ref _lastId);
+        var window = request.Window ?? AgentResponse.DefaultWindow;
         var response = _responses[id] =
-            new(() => CloseAsync(id), () => _ = PostAsync(new() { WindowUpdate = new(id) }));
+            new(window, () => CloseAsync(id), () => _ = PostAsync(new() { WindowUpdate = new(id) }));
         try
         {
             await SendAsync(request.OpenLog is { } log
-                ? new() { OpenLog = log with { Id = id }, Window = AgentResponse.Window }
+                ? new() { OpenLog = log with { Id = id }, Window = window }
                 : new() { ReadUsage = request.ReadUsage! with { Id = id } }, cancellationToken);
             return response;
         }

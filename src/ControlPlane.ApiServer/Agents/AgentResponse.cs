@@ -6,24 +6,27 @@ using ControlPlane.Api.Wire;
 namespace ControlPlane.ApiServer.Agents;
 
 /// <summary>A streamed response from an agent. Disposing it cancels the request.</summary>
-/// <param name="updateWindow">Called whenever half of <see cref="Window"/> has been read.</param>
-internal sealed class AgentResponse(Func<Task> close, Action? updateWindow = null)
+/// <param name="window">
+/// The chunks buffered for a slow reader, an even number. An agent that sends more blocks its whole stream.
+/// </param>
+/// <param name="updateWindow">Called whenever half of the window has been read.</param>
+internal sealed class AgentResponse(int window, Func<Task> close, Action? updateWindow = null)
     : ChannelReader<byte[]>, IAsyncDisposable
 {
-    /// <summary>The chunks buffered for a slow reader. An agent that sends more blocks its whole stream.</summary>
-    public const int Window = 256;
+    /// <summary>For a request without <see cref="AgentStreamMessage.Window"/>.</summary>
+    public const int DefaultWindow = 256;
 
     private readonly CancellationTokenSource _closed = new();
 
     private readonly Channel<byte[]> _chunks = Channel.CreateBounded<byte[]>(
-        new BoundedChannelOptions(Window) { SingleReader = true, SingleWriter = true });
+        new BoundedChannelOptions(window) { SingleReader = true, SingleWriter = true });
 
     private long _readCount;
 
     public override bool TryRead([MaybeNullWhen(false)] out byte[] item)
     {
         if (!_chunks.Reader.TryRead(out item)) return false;
-        if (++_readCount % (Window / 2) == 0) updateWindow?.Invoke();
+        if (++_readCount % (window / 2) == 0) updateWindow?.Invoke();
         return true;
     }
 

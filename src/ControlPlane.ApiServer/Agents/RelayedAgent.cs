@@ -56,7 +56,7 @@ internal sealed class RelayedAgent(
         var socket = await client.OpenRequestAsync(id, cancellationToken);
         var ending = CancellationTokenSource.CreateLinkedTokenSource(unlinked);
         var copying = Task.CompletedTask;
-        var response = new AgentResponse(async () =>
+        var response = new AgentResponse(request.Window ?? AgentResponse.DefaultWindow, async () =>
         {
             await ending.CancelAsync();
             // The reader has seen any failure.

@@ -88,7 +88,8 @@ public sealed class AuditLog(
         request.Query.Select(pair => pair.Key.ToLowerInvariant() is "access_token" or "id" or "key"
             ? new(pair.Key, "REDACTED") : pair));
 
-    private AuditRecord? Begin(Caller caller, AccessRequest access, AuditOrigin origin, string? uri, string? version)
+    /// <summary>Starts the record of a request with a given URI.</summary>
+    public AuditRecord? Begin(Caller caller, AccessRequest access, AuditOrigin origin, string? uri, string? version)
     {
         if (policy.RuleFor(origin.Impersonator ?? caller, access) is not { } rule) return null;
         var record = new AuditRecord(this, rule, origin.Impersonator ?? caller, access, origin, uri, version);

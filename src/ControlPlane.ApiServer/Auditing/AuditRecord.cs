@@ -152,6 +152,9 @@ public sealed class AuditRecord
             new JsonObject { ["kind"] = $"{kind.Kind}List", ["apiVersion"] = kind.ApiVersion, ["items"] = list };
     }
 
+    /// <summary>Logs that a long-running request was accepted.</summary>
+    public void StartResponse() => Write(AuditStage.ResponseStarted, 200);
+
     internal void Write(AuditStage stage, int? code)
     {
         if (_isComplete || _rule.OmitStages.Contains(stage)) return;

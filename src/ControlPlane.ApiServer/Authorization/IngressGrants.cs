@@ -17,8 +17,8 @@ internal sealed class IngressGrants(PipelineContext context)
 {
     private static readonly string User = ServiceAccountUser.NameOf(BuiltInIngress.Namespace, BuiltInIngress.Name);
 
-    private readonly Lazy<StoreCache<HashSet<SecretUse>>> _secrets =
-        new(() => new(context, [IngressView.Resource, IngressClassView.Resource], view => SecretsIn(context, view)));
+    private readonly Lazy<StoreCache<HashSet<SecretUse>>> _secrets = NewCache(context, servesNginx: false),
+        _secretsWithNginx = NewCache(context, servesNginx: true);
 
     public bool Allow(Caller caller, in AccessRequest request)
     {
@@ -42,7 +42,8 @@ internal sealed class IngressGrants(PipelineContext context)
     // The proxy may watch a missing Secret, which an issuer such as cert-manager creates later.
     private bool IsNamedSecret(string? @namespace, string name)
     {
-        var uses = _secrets.Value.Latest;
+        var servesNginx = context.Store.Latest.IsEnabled(ClusterFeature.IngressNginx);
+        var uses = (servesNginx ? _secretsWithNginx : _secrets).Value.Latest;
         var isForTls = uses.Contains(new(@namespace, name, IsForTls: true));
         var isForPasswords = uses.Contains(new(@namespace, name, IsForTls: false));
         if (!isForTls && !isForPasswords) return false;
@@ -51,10 +52,13 @@ internal sealed class IngressGrants(PipelineContext context)
             || (isForPasswords && StoredObjects.ToDocument(record).Text("type") == "Opaque");
     }
 
-    private static HashSet<SecretUse> SecretsIn(PipelineContext context, StoreView view)
+    private static Lazy<StoreCache<HashSet<SecretUse>>> NewCache(PipelineContext context, bool servesNginx) => new(() =>
+        new(context, [IngressView.Resource, IngressClassView.Resource], view => SecretsIn(context, view, servesNginx)));
+
+    private static HashSet<SecretUse> SecretsIn(PipelineContext context, StoreView view, bool servesNginx)
     {
         var served = BuiltInIngress.Select(context.Values.All<IngressView>(view, null).Select(one => one.Object),
-            context.Values.All<IngressClassView>(view, null).Select(one => one.Object));
+            context.Values.All<IngressClassView>(view, null).Select(one => one.Object), servesNginx);
         var uses = new HashSet<SecretUse>();
         foreach (var ingress in served)
         {

@@ -13,6 +13,7 @@ internal static class ServerRoutes
     public const string AgentRelay = Root + "agent-relay";
     public const string DashboardLinks = Root + "dashboard-links";
     public const string PluginReviews = Root + "plugin-reviews";
+    public const string Problems = Root + "problems";
 
     private static readonly Policy Administrators = new($"administrators (the group {Caller.Masters})", _ => false);
 
@@ -40,6 +41,10 @@ internal static class ServerRoutes
     private static readonly Policy Users = new(
         "users, not for agents or join tokens", caller => Authenticated.Admits(caller) && !Joining.Admits(caller));
 
+    // Unlike a dashboard link, problems can be read while impersonating an agent, which would bypass NodeRestriction.
+    private static readonly Policy Readers =
+        new(Users.Audience, caller => Users.Admits(caller) && !caller.IsIn(Caller.Nodes));
+
     /// <summary>Whether a path belongs to the image registry, which authorizes each repository itself.</summary>
     public static bool IsRegistry(ReadOnlySpan<char> path) => path is "/v2" || path.StartsWith("/v2/");
 
@@ -60,6 +65,8 @@ internal static class ServerRoutes
             DashboardLinks => Users,
             // The endpoint requires permissions in the namespace.
             CiIdentity.TokensPath => Users,
+            // The response has only what the user may list.
+            Problems => Readers,
             PluginReviews => Plugins,
             // Only names and addresses, which monitoring needs.
             Root + "members" when request.Verb == "get" => null,

@@ -4,7 +4,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.ApiServer.Backends.Certificates;
-using ControlPlane.Replica;
+using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Backends;
 

@@ -1,10 +1,12 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Http;
+using ControlPlane.ApiServer.Sessions;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Filters;
@@ -41,6 +43,7 @@ internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider t
             PodReports.Path => ReportEndpoint.Access,
             UsageHistoryReport.Path => UsageHistoryEndpoint.AccessOf(http.Request),
             HistoryQuery.Path => LogHistoryEndpoint.AccessOf(http.Request),
+            TaskResult.Path => JobResultsEndpoint.AccessOf(http.Request),
             ServiceTraffic.Path => TrafficEndpoint.AccessOf(http.Request),
             _ when NodeRestriction.IsForPod(caller, info.Verb, info.Group, info.Resource, http.Request) =>
                 info.Access with { Verb = "get" },

@@ -377,6 +377,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new ReportEndpoint(pipeline, bodies),
             new UsageHistoryEndpoint(new UsageHistoryReader(pipeline, agents)),
             new LogHistoryEndpoint(new LogHistoryReader(pipeline, agents)),
+            new JobResultsEndpoint(pipeline, sessions),
             new TrafficEndpoint(pipeline),
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(
@@ -457,7 +458,11 @@ public sealed class ApiServerHost : IAsyncDisposable
         var live = app.Services.GetRequiredService<LiveContext>();
         live.Logs = logs;
         var events = new EventStreamEndpoint(live);
-        app.Use((http, next) => http.Request.Path == EventStreamEndpoint.Path ? events.ServeAsync(http) : next(http));
+        app.Use((http, next) =>
+        {
+            if (http.Request.Path == EventStreamEndpoint.Path) return events.ServeAsync(http);
+            return http.Request.Path.Value == ProblemReport.Path ? LiveProblems.ServeAsync(live, http) : next(http);
+        });
         app.UseRouting();
         // SignalR registers this middleware. Unless it is placed explicitly it runs first, for every request.
         app.UseAuthorization();

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Security;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
@@ -9,6 +10,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Images;
+using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Oidc;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Replica;
@@ -67,6 +69,9 @@ public sealed record ApiServerOptions
     /// has no dashboard.
     /// </summary>
     public Func<string, Caller, Uri?> DashboardLink { get; init; } = (_, _) => null;
+
+    /// <inheritdoc cref="LiveContext.Problems"/>
+    internal Func<Caller, ProblemReader> Problems { get; init; } = _ => throw ApiErrors.NotServed();
 
     /// <summary>The CORS origins that may use the live streams, such as <c>https://board.example.com</c>.</summary>
     public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];

@@ -5,7 +5,6 @@ using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Transport;
 using ControlPlane.Platform;
-using ControlPlane.Replica;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -46,7 +45,7 @@ internal static class KestrelSetup
         builder.WebHost.UseSockets(sockets => sockets.UnsafePreferInlineScheduling = true);
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>>(buffers);
         builder.Services.AddRoutingCore();
-        builder.Services.AddSingleton(new LiveContext(pipeline, stopping));
+        builder.Services.AddSingleton(new LiveContext(pipeline, stopping) { Problems = options.Problems });
         builder.Services.AddSignalR()
             .AddJsonProtocol(json => json.PayloadSerializerOptions.TypeInfoResolver = HubJson.Default);
         builder.Services.AddSingleton<IHubProtocol, MessagePackProtocol>();

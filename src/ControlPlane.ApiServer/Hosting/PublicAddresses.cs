@@ -49,7 +49,7 @@ public sealed class PublicAddresses(IReplicatedStore store)
     }
 
     private string? FloatingHost() =>
-        FloatingAddress.Of(store.Latest.Switches()) is { } host && IsValidHost(host) ? host : null;
+        store.Latest.Settings().FloatingAddress is { } host && IsValidHost(host) ? host : null;
 
     // Without a host, unless every node that may hold the address serves the API on it.
     private (string? Host, int Port) FloatingEndpoint()

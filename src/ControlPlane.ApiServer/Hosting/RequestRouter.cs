@@ -1,6 +1,7 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Agents;
@@ -27,6 +28,7 @@ internal sealed class RequestRouter(
     ReportEndpoint reports,
     UsageHistoryEndpoint usageHistory,
     LogHistoryEndpoint logHistory,
+    JobResultsEndpoint jobResults,
     TrafficEndpoint traffic,
     DiscoveryEndpoint discovery,
     ServerEndpoint server)
@@ -72,6 +74,12 @@ internal sealed class RequestRouter(
             return logHistory.ServeAsync(http);
         }
 
+        if (info.Path == TaskResult.Path)
+        {
+            origins.RequireAllowedOrigin(http);
+            return jobResults.ServeAsync(http);
+        }
+
         if (info.Path == ServiceTraffic.Path)
         {
             origins.RequireAllowedOrigin(http);
@@ -86,7 +94,7 @@ internal sealed class RequestRouter(
 
         origins.Require(http, info.Path);
         return info.Path.StartsWith("/hubs/", StringComparison.Ordinal) || AgentStreamEndpoint.Serves(info.Path)
-            || AgentSessions.Serves(info.Path) || RelayEndpoint.Serves(info.Path)
+            || AgentSessions.Serves(info.Path) || RelayEndpoint.Serves(info.Path) || info.Path == ServerRoutes.Problems
             ? next(http)
             : ServePathAsync(http, info.Path);
     }

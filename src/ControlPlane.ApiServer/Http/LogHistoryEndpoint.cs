@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Text.Json;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -12,7 +11,7 @@ namespace ControlPlane.ApiServer.Http;
 /// <summary>Serves <see cref="HistoryQuery.Path"/>.</summary>
 internal sealed class LogHistoryEndpoint(ILogHistory history)
 {
-    private const int FlushBytes = 32 << 10;
+    private const int FlushBytes = 60 << 10;
 
     /// <summary>Returns the permission that the caller needs: that for the log of every pod in the namespace.</summary>
     public static AccessRequest AccessOf(HttpRequest request) =>
@@ -22,6 +21,7 @@ internal sealed class LogHistoryEndpoint(ILogHistory history)
     {
         var request = http.Request;
         if (request.Method != HttpMethods.Get) throw ApiErrors.MethodNotAllowed();
+        var isCompact = request.Flag("compact");
         var query = new HistoryQuery(request.Text("namespace"))
         {
             App = Filter(request, "app"),
@@ -32,21 +32,26 @@ internal sealed class LogHistoryEndpoint(ILogHistory history)
             Until = Time(request, "untilTime"),
             Grep = Filter(request, "grep"),
             Tail = request.Number("tailLines"),
+            AllowsBlocks = isCompact,
         };
-        http.Response.ContentType = "application/jsonl";
+        http.Response.ContentType = isCompact ? "application/octet-stream" : "application/jsonl";
         http.Response.Headers.CacheControl = "no-cache, private";
         var output = http.Response.BodyWriter;
-        var unsentBytes = 0;
+
+        // Each call of the response's writer takes a lock, so lines are collected first.
+        var unsent = new ArrayBufferWriter<byte>();
+        var encoder = new HistoryEncoder(unsent, isCompact);
         await foreach (var line in history.ReadAsync(query, http.RequestAborted))
         {
-            var json = JsonSerializer.SerializeToUtf8Bytes(line, HistoryJson.Default.HistoryLine);
-            output.Write(json);
-            output.Write("\n"u8);
-            unsentBytes += json.Length;
-            if (unsentBytes < FlushBytes && !line.IsNotice) continue;
+            encoder.Write(line);
+            if (unsent.WrittenCount < FlushBytes && !line.IsNotice) continue;
+            unsent.WrittenSpan.CopyTo(output.GetSpan(unsent.WrittenCount));
+            output.Advance(unsent.WrittenCount);
+            unsent.ResetWrittenCount();
             await output.SendAsync(http.RequestAborted);
-            unsentBytes = 0;
         }
+
+        output.Write(unsent.WrittenSpan);
     }
 
     private static string? Filter(HttpRequest request, string name) =>

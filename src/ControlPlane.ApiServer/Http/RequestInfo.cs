@@ -1,4 +1,5 @@
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.ApiServer.Authorization;
 using Microsoft.AspNetCore.Http;
 
@@ -50,7 +51,7 @@ internal sealed class RequestInfo
     public bool IsLongRunning => IsResource
         ? Verb == "watch" || Subresource is "log" or "exec" or "attach" or "portforward" or "proxy"
         : Path.StartsWith("/hubs/", StringComparison.Ordinal) || (Path == ServerRoutes.PluginReviews && Verb == "get")
-            || ServerRoutes.IsRegistry(Path) || Path == HistoryQuery.Path;
+            || ServerRoutes.IsRegistry(Path) || Path is HistoryQuery.Path or TaskResult.Path;
 
     /// <summary>The attributes to authorize.</summary>
     public AccessRequest Access { get; private set; }

@@ -267,6 +267,7 @@ internal sealed class ResourceEndpoint(
         var form = FormatOf(http.Request, target.Resource, isList: false);
         var options = await bodies.ReadOptionalAsync(http.Request, "DeleteOptions", cancellationToken);
         var request = http.Request.DeleteRequest(caller, options);
+        if (!request.DryRun) await FullDiskDeletion.PrepareAsync(pipeline.Context, caller, cancellationToken);
         try
         {
             var result = await pipeline.DeleteAsync(target.Key, request, cancellationToken);
@@ -290,6 +291,7 @@ internal sealed class ResourceEndpoint(
         var form = FormatOf(http.Request, target.Resource, isList: true);
         var options = await bodies.ReadOptionalAsync(http.Request, "DeleteOptions", cancellationToken);
         var request = http.Request.DeleteRequest(caller, options);
+        if (!request.DryRun) await FullDiskDeletion.PrepareAsync(pipeline.Context, caller, cancellationToken);
         var page = await pipeline.DeleteCollectionAsync(
             ListRequestOf(http.Request, target, caller), request, cancellationToken);
         WarningHeaders.Add(http.Response, request.Warnings.Distinct());

@@ -1,5 +1,5 @@
 using System.Net.Security;
-using ControlPlane.Replica;
+using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Images;
 

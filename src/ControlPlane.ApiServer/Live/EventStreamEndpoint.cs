@@ -66,6 +66,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
 
     private static LiveRequest RequestOf(HttpRequest request)
     {
+        foreach (var key in request.Query.Keys) HubArgument<LiveRequest>.Resolve(key);
         var lastSeen = request.Headers["Last-Event-ID"].ToString();
         return new()
         {

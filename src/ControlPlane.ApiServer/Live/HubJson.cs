@@ -10,4 +10,10 @@ namespace ControlPlane.ApiServer.Live;
 [JsonSerializable(typeof(LiveLogLine))]
 [JsonSerializable(typeof(SchedulingRequest))]
 [JsonSerializable(typeof(SchedulingEvent))]
+[JsonSerializable(typeof(ProblemRequest))]
+[JsonSerializable(typeof(ProblemReport))]
+[JsonSerializable(typeof(HubArgument<LiveRequest>))]
+[JsonSerializable(typeof(HubArgument<LiveLogRequest>))]
+[JsonSerializable(typeof(HubArgument<SchedulingRequest>))]
+[JsonSerializable(typeof(HubArgument<ProblemRequest>))]
 internal sealed partial class HubJson : JsonSerializerContext;

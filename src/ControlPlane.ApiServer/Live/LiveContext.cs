@@ -1,5 +1,6 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.ApiServer.Auditing;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Pipeline;
 using Microsoft.AspNetCore.Http;
@@ -15,6 +16,9 @@ internal sealed record LiveContext(Task<ApiPipeline> Preparing, CancellationToke
 
     /// <summary>Set before the server listens.</summary>
     public IPodLogs Logs { get; set; } = null!;
+
+    /// <summary>Creates the reader of one request or stream.</summary>
+    public required Func<Caller, ProblemReader> Problems { get; init; }
 
     /// <summary>Creates the guard that authorizes and audits one stream.</summary>
     /// <param name="onWithdrawn">Ends the stream.</param>

@@ -9,7 +9,7 @@ namespace ControlPlane.ApiServer.Live;
 
 /// <summary>
 /// The SignalR hub at <c>/hubs/watch</c>. <c>Watch</c> streams object changes, <c>Logs</c> streams the logs of a
-/// workload's pods, and <c>Scheduling</c> streams scheduling decisions.
+/// workload's pods, <c>Scheduling</c> streams scheduling decisions, and <c>Problems</c> what needs attention.
 /// </summary>
 internal sealed class LiveHub(LiveContext context) : Hub
 {
@@ -17,15 +17,25 @@ internal sealed class LiveHub(LiveContext context) : Hub
 
     private Caller Caller => Context.GetHttpContext() is { } http ? http.Caller() : Caller.Anonymous;
 
-    public IAsyncEnumerable<LiveEvent> Watch(LiveRequest request, CancellationToken cancellationToken) =>
-        SendAsync((guard, ending) => new LiveWatch(context, guard).Follow(request, Caller, ending), cancellationToken);
+    public IAsyncEnumerable<LiveEvent> Watch(
+        HubArgument<LiveRequest>? request, CancellationToken cancellationToken) => SendAsync(
+        (guard, ending) => new LiveWatch(context, guard).Follow(request?.Bind(), Caller, ending),
+        cancellationToken);
 
-    public IAsyncEnumerable<LiveLogLine> Logs(LiveLogRequest request, CancellationToken cancellationToken) => SendAsync(
-        (guard, ending) => new LiveLogs(context, guard).FollowAsync(request, Caller, ending), cancellationToken);
+    public IAsyncEnumerable<LiveLogLine> Logs(
+        HubArgument<LiveLogRequest>? request, CancellationToken cancellationToken) => SendAsync(
+        (guard, ending) => new LiveLogs(context, guard).FollowAsync(request?.Bind() ?? new(), Caller, ending),
+        cancellationToken);
 
     public IAsyncEnumerable<SchedulingEvent> Scheduling(
-        SchedulingRequest request, CancellationToken cancellationToken) => SendAsync(
-        (guard, ending) => new LiveScheduling(context, guard).Follow(request, Caller, ending), cancellationToken);
+        HubArgument<SchedulingRequest>? request, CancellationToken cancellationToken) => SendAsync(
+        (guard, ending) => new LiveScheduling(context, guard).Follow(request?.Bind(), Caller, ending),
+        cancellationToken);
+
+    public IAsyncEnumerable<ProblemReport> Problems(
+        HubArgument<ProblemRequest>? request, CancellationToken cancellationToken) => SendAsync(
+        (guard, ending) => new LiveProblems(context, guard).FollowAsync(request?.Bind() ?? new(), Caller, ending),
+        cancellationToken);
 
     private async IAsyncEnumerable<T> SendAsync<T>(
         Func<AccessGuard, CancellationToken, IAsyncEnumerable<T>> open,

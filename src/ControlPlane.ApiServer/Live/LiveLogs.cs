@@ -17,7 +17,8 @@ namespace ControlPlane.ApiServer.Live;
 /// <summary>Streams the merged logs of a workload's pods, including pods created later.</summary>
 internal sealed class LiveLogs(LiveContext context, AccessGuard guard)
 {
-    private const int WaitingLinesMax = 1000;
+    // A line takes up to 32 KiB.
+    private const int WaitingLinesMax = 250;
 
     // Each container needs a stream from its agent, and more would be unreadable anyway.
     private const int ContainersMax = 100;

@@ -8,7 +8,7 @@ namespace ControlPlane.ApiServer.Live;
 /// <summary>Reads and writes the types of <see cref="HubJson"/> as MessagePack maps with the same keys.</summary>
 internal static class MessagePackValues
 {
-    /// <summary>Reads an argument, which is a map of scalars. Unknown keys are ignored.</summary>
+    /// <summary>Reads an argument, which is a map of scalars.</summary>
     /// <exception cref="JsonException">A value has the wrong type.</exception>
     public static object? Read(ref MessagePackReader reader, Type type)
     {

@@ -15,13 +15,20 @@ namespace ControlPlane.ApiServer.Logs;
 /// <summary>Resolves a pod's container and requests its log from the node's agent.</summary>
 internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) : IPodLogs
 {
+    // In chunks of at most 64 KiB. The dashboard and the hub read up to 100 logs for one request.
+    private const int SingleWindow = 64, MergedWindow = 4;
+
     private static readonly TimeSpan AgentTimeout = TimeSpan.FromSeconds(2);
 
     /// <param name="container">The requested container, or empty for the pod's default.</param>
     /// <param name="createRequest">
     /// Builds the request from the pod and the chosen container. The node name is set afterward.
     /// </param>
-    public async Task<AgentResponse> OpenAsync(ResourceKey key, string container,
+    public Task<AgentResponse> OpenAsync(ResourceKey key, string container,
+        Func<JsonObject, string, LogRequest> createRequest, CancellationToken cancellationToken) =>
+        OpenAsync(key, container, SingleWindow, createRequest, cancellationToken);
+
+    private async Task<AgentResponse> OpenAsync(ResourceKey key, string container, int window,
         Func<JsonObject, string, LogRequest> createRequest, CancellationToken cancellationToken)
     {
         var pod = (await pipeline.GetAsync(key, Freshness.Consistent, cancellationToken)).ToDocument();
@@ -36,14 +43,15 @@ internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) :
                 + " the log can be read when it reconnects");
         }
 
-        return await agent.RequestAsync(new() { OpenLog = request with { NodeName = node } }, cancellationToken);
+        var message = new AgentStreamMessage { OpenLog = request with { NodeName = node }, Window = window };
+        return await agent.RequestAsync(message, cancellationToken);
     }
 
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
         PodLogQuery query, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var key = new ResourceKey(Pod.Resource, query.Namespace, query.Pod);
-        await using var log = await OpenAsync(key, query.Container, RequestOf, cancellationToken);
+        await using var log = await OpenAsync(key, query.Container, MergedWindow, RequestOf, cancellationToken);
         await foreach (var chunk in log.ReadAllAsync(cancellationToken)) yield return chunk;
 
         LogRequest RequestOf(JsonObject pod, string container) => new()

@@ -20,6 +20,9 @@ internal sealed class LogHistoryReader(ApiPipeline pipeline, AgentConnections ag
     // Keeps a request within the message size that agents accept.
     private const int FilterLengthMax = 500;
 
+    // Of 32 KiB each. The agents of one request share them, but each gets at least two.
+    private const int BufferedChunksMax = 128;
+
     public async IAsyncEnumerable<HistoryLine> ReadAsync(
         HistoryQuery query, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -30,14 +33,17 @@ internal sealed class LogHistoryReader(ApiPipeline pipeline, AgentConnections ag
             new(Selection.Parse(Node.Resource, null, null, null), Freshness.Consistent), cancellationToken);
         var byAgent = nodes.Records.Select(record => ObjectKeys.NameOf(Node.Resource, record.Key.Span).Name)
             .ToLookup(agents.Find);
-        yield return new(time.GetUtcNow(), HistoryKind.Start, "");
+        var agentCount = byAgent.Sum(group => group.Key is null ? group.Count() : 1);
+        yield return new(time.GetUtcNow(), HistoryKind.Start, "") { AgentCount = agentCount };
         foreach (var node in byAgent[null])
         {
             yield return new(time.GetUtcNow(), HistoryKind.MissingNode, "its agent is not connected") { Node = node };
         }
 
+        var window = 2 * Math.Max(1, BufferedChunksMax / 2 / Math.Max(1, byAgent.Count));
+        var message = new AgentStreamMessage { OpenLog = request, Window = window };
         var readers = byAgent.Where(group => group.Key is not null)
-            .Select(group => new NodeHistory(group.First(), group.Key!, request, time)).ToList();
+            .Select(group => new NodeHistory(group.First(), group.Key!, message, time)).ToList();
         var heads = new PriorityQueue<(NodeHistory Reader, HistoryLine Line), long>();
         try
         {
@@ -86,7 +92,8 @@ internal sealed class LogHistoryReader(ApiPipeline pipeline, AgentConnections ag
             new(Namespace.Resource, null, query.Namespace), Freshness.Consistent, cancellationToken);
         var metadata = stored.ToDocument().Metadata();
         _ = Timestamps.TryParse(metadata.Text("creationTimestamp"), out var createdAt);
-        var request = new HistoryRequest(query, new NamespaceIdentity(metadata.Text("uid"), createdAt));
+        var identity = new NamespaceIdentity(metadata.Text("uid"), createdAt);
+        var request = new HistoryRequest(query, identity) { IsCompact = true };
         return new()
         {
             Id = 0,

@@ -23,6 +23,8 @@ internal static class AdmissionPlugins
         new RuntimeAnnotationAdmission(),
         new PodSizeAdmission(),
         new LimitRangeAdmission(pipeline.Context.Values),
+        new RunTimeAdmission(pipeline.Context.Values),
+        new SubmitterAdmission(pipeline.Context.Values),
         new SigningRequestAdmission(pipeline.Authorizer),
         new PodSecurityAdmission(),
         new SecurityLabelAdmission(pipeline.Context.Values),
@@ -34,6 +36,7 @@ internal static class AdmissionPlugins
         new RequiredHostsAdmission(pipeline.Context),
         new IngressPolicyAdmission(pipeline.Context),
         new LocalVolumeAdmission(pipeline.Authorizer),
+        new DatabaseAdmission(pipeline.Authorizer),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),
 
         // After the built-in checks, and before anything is allocated or charged.

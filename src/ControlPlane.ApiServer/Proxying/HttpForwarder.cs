@@ -5,7 +5,6 @@ using System.Net.Http.Headers;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Platform;
-using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 

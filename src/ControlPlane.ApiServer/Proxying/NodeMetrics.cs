@@ -58,6 +58,7 @@ internal static class NodeMetrics
         page.Add("controlplane_disk_free_bytes", "Free space on that disk.", () => agent.DiskFreeBytes);
         page.Add("controlplane_disk_inodes", "That disk's inodes, or 0.", () => agent.DiskInodes?.Total ?? 0);
         page.Add("controlplane_disk_free_inodes", "Its free inodes.", () => agent.DiskInodes?.Available ?? 0);
+        page.Add("controlplane_disk_stall_seconds", "How long a write to it has hung.", () => agent.DiskStallSeconds);
         page.Add("controlplane_certificate_expiration_timestamp_seconds", "When a certificate expires.", "certificate",
             () => agent.CertificateExpires is { } expires ? [("node", expires.ToUnixTimeSeconds())] : []);
         page.Add("controlplane_image_pull_seconds_total", "Time spent on pulls.", () => agent.PullSeconds, true);

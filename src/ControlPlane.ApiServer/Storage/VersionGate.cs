@@ -1,4 +1,3 @@
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Storage;
@@ -11,7 +10,7 @@ internal sealed class VersionGate
     private VersionGate(IReplicatedStore store) => _store = store;
 
     /// <summary>The level that the administrator has enabled.</summary>
-    public int Allowed => Math.Max(ClusterFeature.HighestLevelIn(_store.Latest.Switches()), VersionLevel.AutomaticMax);
+    public int Allowed => Math.Max(_store.Latest.Settings().HighestVersionLevel, VersionLevel.AutomaticMax);
 
     /// <summary>
     /// The highest level whose formats may be written. An external etcd has no floor, so there the switch decides.

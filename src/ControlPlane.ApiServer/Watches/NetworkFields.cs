@@ -37,10 +37,13 @@ internal static class NetworkFields
 
     public static Record OfService(Record record) => Edit(record, static service =>
     {
+        var aliases = ServiceAliases.Parse(service.TextOrNull("metadata", "annotations", ServiceAliases.Annotation));
         Retain(service.Object("metadata"), "name", "namespace", "uid", "creationTimestamp", "labels");
         Retain(service.Object("metadata", "labels"), Service.UnproxiedLabels.AsSpan());
         if (service.Object("metadata", "labels") is { Count: 0 }) service.Metadata().Remove("labels");
         service.Remove("status");
+        if (aliases.Count == 0) return;
+        service.Metadata().ObjectOrNew("annotations")[ServiceAliases.Annotation] = string.Join(',', aliases);
     });
 
     public static Record OfSlice(Record record) => Edit(record, static slice =>

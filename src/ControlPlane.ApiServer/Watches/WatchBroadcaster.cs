@@ -19,8 +19,8 @@ internal interface IBroadcastReceiver
 internal sealed class WatchBroadcaster(Func<ImmutableArray<WatchCursor>> cursors) : IThreadPoolWorkItem
 {
     // A write costs several times as much as one more event in it. So after a pass over many watchers, events
-    // accumulate for a few times as long as that pass took.
-    private static readonly TimeSpan PausePerWatcher = TimeSpan.FromMicroseconds(60);
+    // accumulate for about as long as its writes take. A longer pause saves little more, and adds to every latency.
+    private static readonly TimeSpan PausePerWatcher = TimeSpan.FromMicroseconds(20);
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(4), PauseMax = TimeSpan.FromMilliseconds(30);
 
     private int _requestCount;

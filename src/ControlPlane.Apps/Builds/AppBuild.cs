@@ -51,6 +51,9 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         tar cf - .
         """;
 
+    // Java takes its home from /etc/passwd, and ignores $HOME.
+    private const string JavaHome = "export JAVA_TOOL_OPTIONS=\"-Duser.home=$HOME $JAVA_TOOL_OPTIONS\"; ";
+
     // A scheduler's verdict, and a live agent's first report, each take much less.
     private static readonly TimeSpan SchedulingTime = TimeSpan.FromSeconds(10), ReportTime = TimeSpan.FromSeconds(60);
 
@@ -59,6 +62,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     public async Task RunAsync(
         AppVersion app, string command, DirectoryLayer source, Stream output, CancellationToken stop)
     {
+        if (app.Defaults.BuildsJvm) command = JavaHome + command;
         var cache = await CacheAsync(app, stop);
         await using var input = await source.OpenTarAsync(stop);
         terminal.Out.WriteLine($"{Process}: running");
@@ -119,7 +123,8 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     {
         var user = app.UserId is > 0 and var own ? own : DefaultUserId;
         var settings = AppSettings.Empty.WithProcess(Process, app.Settings.Build.Resources);
-        var pod = (app with { Settings = settings, UserId = user, IsAdopted = false }).IdlePod(Process, lifetime);
+        var defaults = app.Defaults with { RequestsResources = true };
+        var pod = (app with { Settings = settings, UserId = user, Defaults = defaults }).IdlePod(Process, lifetime);
         var spec = pod.ObjectOrNew("spec");
         var container = pod.Items("spec", "containers").Single();
 
@@ -127,27 +132,27 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         spec["automountServiceAccountToken"] = false;
         spec["enableServiceLinks"] = false;
         container.Remove("envFrom");
-        AppVersion.SetItem(container, "env", "HOME", "value", $"/cache/{user}");
-        AppVersion.SetItem(container, "env", "GOPATH", "value", $"/cache/{user}/go");
+        ContainerEdits.SetItem(container, "env", "HOME", "value", $"/cache/{user}");
+        ContainerEdits.SetItem(container, "env", "GOPATH", "value", $"/cache/{user}/go");
 
         // Ruby rejects /tmp itself: an emptyDir is writable by all, and has no sticky bit.
-        AppVersion.SetItem(container, "env", "TMPDIR", "value", "/tmp/build");
-        AppVersion.SetItem(container, "env", "BASE_IMAGE", "value", app.Image);
+        ContainerEdits.SetItem(container, "env", "TMPDIR", "value", "/tmp/build");
+        ContainerEdits.SetItem(container, "env", "BASE_IMAGE", "value", app.Image);
         foreach (var name in app.Settings.Build.Config)
         {
             var key = new JsonObject { ["name"] = $"{app.Name}-env", ["key"] = name };
 
             // A database's URL is set by the first release, which follows the first build.
             if (AppDatabase.AllOf(app).Exists(database => database.Variable == name)) key["optional"] = true;
-            AppVersion.SetItem(container, "env", name, "valueFrom", new JsonObject { ["secretKeyRef"] = key });
+            ContainerEdits.SetItem(container, "env", name, "valueFrom", new JsonObject { ["secretKeyRef"] = key });
         }
 
         foreach (var name in (string[])["app", "tmp", "cache"])
         {
             var claim = name == "cache" && cache is not null ? new JsonObject { ["claimName"] = cache } : null;
-            AppVersion.SetItem(
+            ContainerEdits.SetItem(
                 spec, "volumes", name, claim is null ? "emptyDir" : "persistentVolumeClaim", claim ?? []);
-            AppVersion.SetItem(container, "volumeMounts", name, "mountPath", $"/{name}");
+            ContainerEdits.SetItem(container, "volumeMounts", name, "mountPath", $"/{name}");
         }
 
         return pod;

@@ -1,11 +1,15 @@
+using System.Security.Cryptography;
+using System.Text;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Planning;
+using ControlPlane.Apps.Recipes;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
+using ControlPlane.Images.Registries;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Builds;
@@ -19,6 +23,9 @@ internal sealed class AppImageBuilder(
 {
     private readonly Terminal _terminal = session.Terminal;
     private DockerfileBuild? _dockerfileBuild;
+
+    /// <summary>Values of <see cref="DeployFlags.Dependencies"/> beside the current one, newest first.</summary>
+    public IReadOnlyList<string> KnownDependencies { get; init; } = [];
 
     /// <summary>Does what changes nothing in the cluster and takes little time.</summary>
     /// <returns>The app as far as it is known, and the step that builds it.</returns>
@@ -54,27 +61,84 @@ internal sealed class AppImageBuilder(
         var basis = await bases.ChooseAsync();
         var baseName = bases.Describe(basis);
         app = app with { Flags = new Dictionary<string, string>(app.Flags) { [DeployFlags.Base] = baseName } };
-        var user = app.UserId ?? (app.IsAdopted ? null : DefaultUserOf(basis, app.Port));
+        var user = app.UserId ?? (app.Defaults.ChoosesUser ? DefaultUserOf(basis, app.Port) : null);
         publisher.Owner = (int)(user ?? 0);
         var source = await PackAsync(baseName, files, stop);
-        var unbuilt = Finish(source, isHome: user > 0);
+        var unbuilt = Finish(basis, source, isHome: user > 0);
         return (unbuilt.App, plan.BuildScript.Length == 0 ? () => Task.FromResult(unbuilt) : BuildAsync);
 
         async Task<BuiltApp> BuildAsync()
+        {
+            if (!app.Defaults.ReusesDependencies || plan.Dependencies is not { } step || step.Files.Any(IsLink))
+            {
+                return Finish(basis, await RunAsync(plan.BuildScript, source), isHome: true);
+            }
+
+            var key = KeyOf(step, basis, user);
+            var installed = request.Rebuilds ? null : await FindDependenciesAsync(key, current, stop);
+            if (installed is null)
+            {
+                var inputs = publisher.Pack(request.Directory, step.Files, stop);
+                installed = basis.With(await RunAsync(step.Script, inputs));
+                await PushAsync(installed, stop);
+            }
+
+            // The registry keeps an image while an object names its digest.
+            var value = $"{key}@{installed.Digest}";
+            app = app with { Flags = new Dictionary<string, string>(app.Flags) { [DeployFlags.Dependencies] = value } };
+            return Finish(installed, source, isHome: true);
+        }
+
+        async Task<DirectoryLayer> RunAsync(string script, DirectoryLayer input)
         {
             // The build's pod runs on the base image, so its node must be able to pull that.
             await PushAsync(basis, stop);
             var build = new AppBuild(session.Cluster, session.Store, _terminal, request.Timeout);
             var onBase = app with { Image = $"{Pin(basis)}", UserId = user };
-            var built = await publisher.PackAsync(
-                output => build.RunAsync(onBase, plan.BuildScript, source, output, stop), stop);
-            return Finish(built, isHome: true);
+            return await publisher.PackAsync(output => build.RunAsync(onBase, script, input, output, stop), stop);
         }
 
-        BuiltApp Finish(DirectoryLayer layer, bool isHome)
+        BuiltApp Finish(PreparedImage below, DirectoryLayer layer, bool isHome)
         {
-            var image = basis.With(layer, isHome).WithVariables(plan.Defaults, plan.Variables);
+            var image = below.With(layer, isHome).WithVariables(plan.Defaults, plan.Variables);
             return new(app with { Image = $"{Pin(image)}", UserId = user }, image);
+        }
+    }
+
+    private bool IsLink(string path) => new FileInfo(Path.Combine(request.Directory, path)).LinkTarget is not null;
+
+    private string KeyOf(DependencyStep step, PreparedImage basis, long? user)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        hash.AppendData(Encoding.UTF8.GetBytes($"{basis.Digest}\0{user}\0{step.Script}"));
+        foreach (var path in step.Files)
+        {
+            hash.AppendData(Encoding.UTF8.GetBytes($"\0{path}\0"));
+            var file = new FileInfo(Path.Combine(request.Directory, path));
+
+            // A pipe has no length, and opening it would block.
+            using var content = file is { Exists: true, Length: > 0 } ? file.OpenRead() : Stream.Null;
+            hash.AppendData(SHA256.HashData(content));
+        }
+
+        return Convert.ToHexStringLower(hash.GetHashAndReset());
+    }
+
+    // Only the digest is taken from the record, so that its writer cannot select another namespace's image.
+    private async Task<PreparedImage?> FindDependenciesAsync(string key, AppVersion? current, CancellationToken stop)
+    {
+        var known = KnownDependencies.Prepend(current?.Flags.GetValueOrDefault(DeployFlags.Dependencies) ?? "")
+            .FirstOrDefault(one => one.StartsWith($"{key}@", StringComparison.Ordinal));
+        if (ContentDigest.TryParse(known?[(key.Length + 1)..]) is not { } digest) return null;
+        try
+        {
+            var image = await publisher.ResolveAsync(target with { Tag = null, Digest = digest }, stop);
+            _terminal.Out.WriteLine("Reusing the installed packages; --rebuild installs them again");
+            return image;
+        }
+        catch (IOException gone) when (gone.InnerException is RegistryException { Failure: RegistryFailure.Rejected })
+        {
+            return null;
         }
     }
 

@@ -40,6 +40,7 @@ internal sealed class BaseImages(
         {
             if (!HasSameBase()) throw;
             var last = (await FindCurrentAsync())?.WithoutDirectory([.. plan.Defaults, .. plan.Variables]);
+            if (current!.Flags.ContainsKey(DeployFlags.Dependencies)) last = last?.WithoutDirectory([]);
             if (last is null || (plan.IsDetected && VersionOf(last) < plan.MinimumVersion)) throw;
             notes.WriteLine($"warning: using the base image of the current release: {outage.Message}");
             return last;
@@ -69,7 +70,7 @@ internal sealed class BaseImages(
     {
         if (current is null) return false;
         if (current.Flags.TryGetValue(DeployFlags.Base, out var last)) return last.Split(' ')[0] == plan.From;
-        return DeployFlags.HasDefaultsOfV04(current.Flags)
+        return !current.Defaults.RecordsBaseImage
             && current.Flags.GetValueOrDefault(DeployPlanner.FromFlag) == plan.From;
     }
 

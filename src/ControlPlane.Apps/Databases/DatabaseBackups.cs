@@ -6,22 +6,22 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
+using ControlPlane.Databases.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Databases;
 
 /// <summary>Schedules the backups of a running database, and warns if they do not work.</summary>
 internal sealed class DatabaseBackups(
-    ReleaseContext context, AppDatabase database, Func<CancellationToken, Task> keepLock)
+    ReleaseContext context, DatabaseObjects database, Func<CancellationToken, Task> keepLock)
 {
     // A cluster without a destination fails a backup at once. A large database must not delay the release.
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(15);
 
     private AppStore Store => context.Store;
 
-    private string? Schedule => database.Settings.BackupSchedule;
+    private string? Schedule => database.BackupSchedule;
 
     /// <summary>Sets the schedule even without a destination, so that backups start once there is one.</summary>
     public async Task ScheduleAsync(CancellationToken stop)

@@ -17,7 +17,7 @@ internal static class DatabaseCarryOver
         var config = earlier.Config.DeepClone().AsObject();
         var databases = AppDatabase.AllOf(current);
         var variables = databases.Concat(AppDatabase.AllOf(earlier.Version))
-            .SelectMany(one => one.Extra.Select(AppDatabase.VariableOf).Append(one.Variable));
+            .SelectMany(one => one.Objects.Extra.Select(AppDatabase.VariableOf).Append(one.Variable));
         foreach (var variable in variables)
         {
             if (currentConfig.TextOrNull(variable) is { } url) config[variable] = url;

@@ -1,30 +1,23 @@
-using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Rules;
-using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
+using ControlPlane.Databases.Engines;
+using ControlPlane.Databases.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Databases;
 
 /// <summary>Waits until a database's pod has the current template and is ready, and explains a failure.</summary>
-/// <param name="onPoll">Such as the renewal of a lock.</param>
-/// <param name="setName">A member's StatefulSet, or null for that of a single instance.</param>
-internal sealed class DatabaseFollower(
-    ReleaseContext context, DatabaseEngine engine, Func<CancellationToken, Task> onPoll, string? setName = null)
+internal sealed class DatabaseFollower(ReleaseContext context, DatabaseEngine engine)
 {
     // A normal start passes through several states that are not worth a line.
     private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(15);
-
-    public static string? ReplicaProblemOf(JsonObject set) => set.Number("spec", "replicas") is not 1 and var replicas
-        ? $"it has {replicas} replicas; run `kubectl scale statefulset {set.Text("metadata", "name")} --replicas 1`"
-        : null;
 
     /// <summary>Returns the ready pod of a single instance, or the primary of three members, or null.</summary>
     public static async Task<Pod?> FindServingAsync(AppStore store, DatabaseEngine engine, CancellationToken stop)
@@ -35,26 +28,26 @@ internal sealed class DatabaseFollower(
             return DatabaseMembers.PrimaryOf(pods);
         }
 
-        return pods.Find(pod => pod.IsReady && pod.Metadata.Name == $"{AppDatabase.NameOf(store.Name, engine)}-0");
+        return pods.Find(pod => pod.IsReady && pod.Metadata.Name == $"{DatabaseObjects.NameOf(store.Name, engine)}-0");
     }
 
     public static Task<List<Pod>> PodsOfAsync(AppStore store, DatabaseEngine engine, CancellationToken stop) =>
         store.Client.ListAsync<Pod>(
             new(store.Namespace, $"{AppLabels.App}={store.Name},{AppLabels.Database}={engine.Name}"), stop);
 
+    public static async Task<bool> IsRestoringAsync(AppStore store, MemberObjects members, CancellationToken stop)
+    {
+        var config = await store.Client.FindAsync(store.KeyOf(ConfigMap.Resource, members.ConfigName), stop);
+        return config?.ToDocument().At("data", DatabaseMembers.RestoreKey) is not null;
+    }
+
     /// <summary>Waits for the end of a failover.</summary>
     public async Task<Pod> WaitForPrimaryAsync(CancellationToken stop)
     {
-        var primary = await Poll.UntilAsync(FindAsync, pod => pod is not null,
+        var primary = await Poll.UntilAsync(() => FindServingAsync(context.Store, engine, stop), pod => pod is not null,
             ProcessFollower.PollInterval * 2, context.Timeout, TimeProvider.System, stop);
         return primary ?? throw new UserException($"{engine.Name} failed: --timeout {Durations.Exact(context.Timeout)} "
             + "has passed, and it has no primary; see `controlplane app status`");
-
-        async Task<Pod?> FindAsync()
-        {
-            await onPoll(stop);
-            return await FindServingAsync(context.Store, engine, stop);
-        }
     }
 
     /// <param name="replacedUid">A pod that is about to be deleted.</param>
@@ -62,7 +55,7 @@ internal sealed class DatabaseFollower(
     public async Task WaitAsync(CancellationToken stop, string? replacedUid = null)
     {
         var store = context.Store;
-        var name = setName ?? AppDatabase.NameOf(store.Name, engine);
+        var name = DatabaseObjects.NameOf(store.Name, engine);
         Pod? pod = null;
         string? failure = null;
         string? shown = null;
@@ -80,9 +73,8 @@ internal sealed class DatabaseFollower(
 
         async Task<bool> HasEndedAsync()
         {
-            await onPoll(stop);
             var set = (await store.Client.GetAsync(store.KeyOf(StatefulSet.Resource, name), stop)).ToDocument();
-            failure = ReplicaProblemOf(set);
+            failure = DatabaseTemplate.ReplicaProblemOf(set);
             if (failure is not null) return true;
 
             pod = await store.Client.FindAsync<Pod>(store.Namespace, $"{name}-0", stop);

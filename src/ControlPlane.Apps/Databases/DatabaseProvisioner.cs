@@ -1,21 +1,22 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
-using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
+using ControlPlane.Databases.Objects;
+using ControlPlane.Databases.Planning;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Databases;
@@ -23,8 +24,6 @@ namespace ControlPlane.Apps.Databases;
 /// <summary>Starts the databases that a release declares, under the app's lock. It never deletes data.</summary>
 internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock held)
 {
-    private readonly DatabaseRollout _rollout = new(context, held);
-
     private AppStore Store => context.Store;
 
     /// <summary>Finds what must stop a release, before anything changes.</summary>
@@ -39,21 +38,19 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
                     + $"serve; run the agent as root, or remove it from {Appfile.FileName}");
             }
 
-            await RequireSameVersionAsync(store, database, stop);
+            var server = await DatabaseDriver.FindAsync(store, database.Name, stop);
+            RequireServer(database, server);
+            if (!database.IsExternal) await RequireSameVersionAsync(store, database.Objects, stop);
             config ??= await store.ConfigAsync(null, stop);
-            var secret = await store.FindOwnAsync(store.KeyOf(Secret.Resource, database.Name), stop);
-            if (config.TextOrNull(database.Variable) is { } value
-                && (secret is null || !DatabaseCredentials.AreSame(value, DatabaseCredentials.UrlOf(database, secret))))
+            var secret = await FindSecretAsync(store, database.Objects, stop);
+            if (config.TextOrNull(database.Variable) is { } value && !IsOwnUrl(value, database.Objects, secret))
             {
                 throw new UserException($"the app's config has another {database.Variable}, which "
                     + $"databases.{database.Engine.Name} would replace. Remove that entry from {Appfile.FileName} "
                     + "to use your own database, or give it another `variable`, and deploy");
             }
 
-            await CreateMissingAsync(store, database, stop, isDryRun: true);
-            await store.WriteAsync(
-                store.KeyOf(StatefulSet.Resource, database.Name), database.StatefulSetOf, stop, isDryRun: true);
-            if (database.Settings.IsReplicated) await MemberPreflight.ValidateAsync(store, database, stop);
+            if (!database.IsExternal) await DryRunAsync(store, database.Objects, stop);
         }
     }
 
@@ -64,12 +61,14 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         var databases = AppDatabase.AllOf(request.Version);
         foreach (var removed in AppDatabase.AllOf(current).ExceptBy(databases.Select(one => one.Name), one => one.Name))
         {
+            if (removed.IsExternal) continue;
             context.Error.WriteLine($"warning: {removed.Engine.Name} is no longer in {Appfile.FileName}. Its data "
                 + $"and {removed.Variable} stay; `controlplane app db destroy {removed.Engine.Name}` deletes it");
         }
 
         // A rollback changes no database, and must also work while one is down.
-        if (databases.Count == 0 || !request.Migrates) return request;
+        if (databases.Count == 0) return request;
+        if (!request.Migrates) return request with { Config = await WithNewPasswordsAsync(request, stop) };
         await ValidateAsync(Store, request.Version, request.Config, stop);
         var stored = await Store.ConfigAsync(null, stop);
         var config = request.Config.DeepClone().AsObject();
@@ -83,80 +82,195 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         }
 
         // A change of config may be the response to an outage, such as a maintenance mode.
-        var changesOnlyConfig = request.Version.Image == current?.Image && !JsonNode.DeepEquals(stored, config);
+        var changesCode = request.Version.Image != current?.Image;
+        var changesOnlyConfig = !changesCode && !JsonNode.DeepEquals(stored, config);
         foreach (var database in databases)
         {
+            if (database.IsExternal)
+            {
+                await SetUrlsAsync(database.Variable, await AwaitServerAsync(database, stop), config, stop);
+                continue;
+            }
+
             var running = AppDatabase.Find(current, database.Engine);
             var isUnchanged = JsonNode.DeepEquals(running?.Settings.Document, database.Settings.Document);
-            if (changesOnlyConfig && isUnchanged && !await AcceptsWritesAsync(database, stop))
+            var mayStayDown = isUnchanged
+                && (changesOnlyConfig || (changesCode && await IsAppliedAsync(database, stop)));
+            if (!mayStayDown || await AcceptsWritesAsync(database, stop))
             {
-                context.Error.WriteLine($"warning: {database.Engine.Name} is down, so no release process runs; see "
-                    + "`controlplane app status`");
-                request = request with { Migrates = false };
+                await SetUrlsAsync(database.Variable, await StartAsync(database, stop), config, stop);
+                continue;
             }
-            else await SetUrlsAsync(await StartAsync(database, stop), config, stop);
+
+            // New code must not run without its migrations.
+            if (changesOnlyConfig) request = request with { Migrates = false };
+            var result = changesOnlyConfig ? "so no release process runs" : "and the release does not wait for it";
+            context.Error.WriteLine(
+                $"warning: {database.Engine.Name} is down, {result}; see `controlplane app status`");
         }
 
         return request with { Config = config };
     }
 
-    /// <returns>The database with the defaults of its claim.</returns>
-    private async Task<AppDatabase> StartAsync(AppDatabase declared, CancellationToken stop)
+    // An interrupted rotation has not released the app.
+    private async Task<JsonObject> WithNewPasswordsAsync(ReleaseRequest request, CancellationToken stop)
     {
-        var group = new MemberGroup(context, held, declared.Members, stop);
-        var image = declared.Settings.IsReplicated ? await new MemberPreflight(group, declared).RunAsync() : null;
-        await CreateMissingAsync(Store, declared, stop, isDryRun: false);
-        var claim = await Store.Client.GetAsync(Store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim), stop);
-        var database = declared.On(claim.ToDocument());
-        if (database is { PredatesRoles: true, Settings.IsSuperuser: false })
+        var config = request.Config.Copy();
+        foreach (var database in AppDatabase.AllOf(request.Version))
+        {
+            var secret = await FindSecretAsync(Store, database.Objects, stop);
+            if (!DatabaseCredentials.IsRotated(secret)) continue;
+            var url = DatabaseCredentials.Decode(config.Text(database.Variable));
+            if (url.Contains(DatabaseCredentials.PasswordOf(secret!))) continue;
+            await SetUrlsAsync(database.Variable, database.Objects, config, stop);
+        }
+
+        return config;
+    }
+
+    /// <returns>The database with the defaults of its claim.</returns>
+    private async Task<DatabaseObjects> StartAsync(AppDatabase declared, CancellationToken stop)
+    {
+        var claim = await Store.FindOwnAsync(Store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim), stop);
+        var database = declared.On(claim?.ToDocument());
+        var engine = database.Engine.Name;
+        if (database is { PredatesRoles: true, Spec.Superuser: false })
         {
             context.Error.WriteLine("warning: databases.postgres.superuser has no effect on a database of release "
                 + "0.4; run `controlplane app db export` and `destroy`, deploy, and run `import`");
         }
 
-        // The size comes first, because a full database cannot start. A claim can grow only once it is bound.
-        var isBound = claim.As<PersistentVolumeClaim>().Status.Phase == ClaimPhase.Bound;
-        await GrowAsync(database, claim, $"{database.Name}-0", stop);
-        foreach (var member in DatabaseMembers.Added.Where(_ => database.Settings.IsReplicated))
+        if (claim is not null && database.SizeProblemOf(claim.ToDocument()) is { } problem)
         {
-            if (await Store.FindOwnAsync(group.ClaimKeyOf(member), stop) is not { } added) continue;
-            await GrowAsync(database, added, group.Objects.PodOf(member), stop);
+            context.Error.WriteLine($"warning: databases.{engine}.{problem}");
         }
 
-        var members = new MemberProvisioner(group, database);
-        if (image is not null) await members.RunThreeAsync(image);
-        else if (database.Engine == DatabaseEngine.Postgres) await members.RunOneAsync();
-        else await _rollout.RunAsync(database.Engine, database.StatefulSetOf, stop);
-        if (!isBound) await ResizeAsync(database, claim, stop);
-        var patch = new JsonObject();
-        patch.Metadata().ObjectOrNew("labels")[AppLabels.DatabaseVersion] = $"{database.Version}";
-        await Store.Client.MergePatchAsync(claim.Key, patch, stop);
+        if (database.IsReplicated)
+        {
+            var preflight = new MemberPreflight(context, database, stop).RunAsync();
+            await held.KeepDuringAsync(preflight, stop);
+            database = database with { Spec = database.Spec with { PatroniImage = await preflight } };
+        }
+
+        await new DatabaseDriver(context, held, stop).ApplyAsync(database);
+        await WarnAsync(database, stop);
         await new DatabaseBackups(context, database, held.KeepAsync).ScheduleAsync(stop);
         return database;
     }
 
-    private async Task SetUrlsAsync(AppDatabase database, JsonObject config, CancellationToken stop)
+    private async Task WarnAsync(DatabaseObjects database, CancellationToken stop)
     {
-        var secret = await Store.Client.GetAsync(Store.KeyOf(Secret.Resource, database.Name), stop);
-        config[database.Variable] = DatabaseCredentials.UrlOf(database, secret);
+        var engine = database.Engine.Name;
+        var set = await Store.Client.GetAsync(Store.KeyOf(StatefulSet.Resource, database.Name), stop);
+        if (DatabaseTemplate.IsOutdated(set.ToDocument()))
+        {
+            context.Error.WriteLine($"warning: {engine} has the scripts of an earlier release; at a quiet time, "
+                + $"run `controlplane app db restart {engine}`");
+        }
+
+        if (!database.IsReplicated) return;
+        var ready = (await DatabaseFollower.PodsOfAsync(Store, database.Engine, stop)).Where(pod => pod.IsReady);
+        foreach (var member in DatabaseMembers.All.Except(ready.Select(pod => DatabaseMembers.MemberOf(pod.Metadata))))
+        {
+            context.Error.WriteLine(
+                $"warning: member {member} of postgres is not ready; see `controlplane app status`");
+        }
+    }
+
+    /// <summary>Waits only for its first start: an outage must not keep a fix from being released.</summary>
+    private async Task<DatabaseObjects> AwaitServerAsync(AppDatabase database, CancellationToken stop)
+    {
+        var waiting = Poll.UntilAsync(
+            () => Store.Client.GetAsync<DatabaseServer>(Store.Namespace, database.Name, stop),
+            one => one.Status.Version is not null,
+            ProcessFollower.PollInterval * 2, context.Timeout, TimeProvider.System, stop);
+        await held.KeepDuringAsync(waiting, stop);
+        var server = await waiting;
+        if (server.Status.Version is null)
+        {
+            throw new UserException($"databaseserver/{database.Name} has not started: {server.Status.Message}");
+        }
+
+        var objects = database.Objects;
+        return objects with { Spec = objects.Spec with { Scheme = objects.Spec.Scheme ?? server.Spec.Scheme } };
+    }
+
+    private async Task SetUrlsAsync(string main, DatabaseObjects database, JsonObject config, CancellationToken stop)
+    {
+        var secret = await FindSecretAsync(Store, database, stop)
+            ?? throw ApiErrors.NotFound(Secret.Resource, database.Name);
+        var password = DatabaseCredentials.PasswordOf(secret);
+        config[main] = DatabaseCredentials.Encode(database.UrlOf(password));
         foreach (var extra in database.Extra)
         {
             var variable = AppDatabase.VariableOf(extra);
-            var url = DatabaseCredentials.UrlOf(database, secret, extra);
-            if (DatabaseCredentials.AreSame(config.TextOrNull(variable) ?? url, url)) config[variable] = url;
+            var url = DatabaseCredentials.Encode(database.UrlOf(password, extra));
+            if (IsOwnUrl(config.TextOrNull(variable) ?? url, database, secret, extra)) config[variable] = url;
             else context.Error.WriteLine($"warning: {variable} keeps its value; unset it to use app_{extra}");
         }
     }
 
-    private async Task GrowAsync(AppDatabase database, ResourceObject claim, string pod, CancellationToken stop)
+    private static async Task<JsonObject?> FindSecretAsync(
+        AppStore store, DatabaseObjects database, CancellationToken stop)
     {
-        var isBound = claim.As<PersistentVolumeClaim>().Status.Phase == ClaimPhase.Bound;
-        var hasGrown = isBound && await ResizeAsync(database, claim, stop);
-        if (hasGrown && await Store.Client.FindAsync<Pod>(Store.Namespace, pod, stop) is { IsReady: false } failing)
+        var owner = store with { Name = database.App };
+        return (await owner.FindOwnAsync(store.KeyOf(Secret.Resource, database.Name), stop))?.ToDocument();
+    }
+
+    /// <summary>It may have the other scheme of PostgreSQL, and the password from before a rotation.</summary>
+    private static bool IsOwnUrl(string base64, DatabaseObjects database, JsonObject? secret, string? extra = null)
+    {
+        var url = DatabaseCredentials.Decode(base64);
+        var password = secret is null || DatabaseCredentials.IsRotated(secret)
+            ? url.Split('@')[0].Split(':')[^1] : DatabaseCredentials.PasswordOf(secret);
+        return Normalize(url) == Normalize(database.UrlOf(password, extra));
+
+        static string Normalize(string one) => one.Replace("postgres://", "postgresql://");
+    }
+
+    private static void RequireServer(AppDatabase database, DatabaseServer? server)
+    {
+        var field = $"databases.{database.Engine.Name}";
+        var label = $"databaseserver/{database.Name}";
+        if (!database.IsExternal)
         {
-            // Its next attempt could be minutes away.
-            await Store.Client.DeleteIfExistsAsync(failing, stop);
+            if (!DatabaseDriver.IsStandalone(server)) return;
+            throw new UserException($"a manifest has the settings of {label}; to use that database, set {field} to "
+                + $"{{server: {database.Name}}}");
         }
+
+        if (server is null)
+        {
+            throw new UserException($"{field}.server: {database.Namespace} has no {label} that you may read; apply it");
+        }
+
+        if (database.Objects.App != database.App && !server.Spec.Clients.Any(client => client.App == database.App))
+        {
+            throw new UserException(
+                $"{label} does not admit this app; add {{app: {database.App}}} to its spec.clients");
+        }
+
+        if (database.Objects.Extra.Except(server.Spec.Extra).FirstOrDefault() is not { } missing) return;
+        throw new UserException($"{label} lacks the database {missing}; add it to its spec.extra");
+    }
+
+    // False after a destroy, and after an interrupted change, which the deploy must finish.
+    private async Task<bool> IsAppliedAsync(AppDatabase declared, CancellationToken stop)
+    {
+        var claim = await Store.FindOwnAsync(Store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim), stop);
+        if (claim?.ToDocument().At("metadata", "labels", AppLabels.DatabaseVersion) is null) return false;
+        var database = declared.On(claim.ToDocument());
+        var isReplicated = database.IsReplicated;
+        foreach (var name in isReplicated ? DatabaseMembers.All.Select(database.Members.SetOf) : [database.Name])
+        {
+            var set = (await Store.FindOwnAsync(Store.KeyOf(StatefulSet.Resource, name), stop))?.ToDocument();
+            if (set is null || MemberTemplate.IsMember(set) != isReplicated) return false;
+            if (DatabaseTemplate.ReplicaProblemOf(set) is not null) return false;
+            var wanted = database.StatefulSetOf(set.DeepClone().AsObject());
+            if (!JsonNode.DeepEquals(set["spec"], wanted["spec"])) return false;
+        }
+
+        return !isReplicated || !await DatabaseFollower.IsRestoringAsync(Store, database.Members, stop);
     }
 
     private async Task<bool> AcceptsWritesAsync(AppDatabase database, CancellationToken stop)
@@ -167,57 +281,42 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
     }
 
     // A claim gets its version label once the database has started, so a first attempt that failed pins nothing.
-    private static async Task RequireSameVersionAsync(AppStore store, AppDatabase database, CancellationToken stop)
+    private static async Task RequireSameVersionAsync(AppStore store, DatabaseObjects database, CancellationToken stop)
     {
-        var engine = database.Engine.Name;
-        foreach (var claim in await store.ListAsync(PersistentVolumeClaim.Resource, stop))
-        {
-            var labels = claim.ToDocument().Object("metadata", "labels");
-            var version = labels.Text(AppLabels.DatabaseVersion);
-            if (labels.Text(AppLabels.Database) != engine || version == "" || claim.Name == database.Claim) continue;
-            throw new UserException($"databases.{engine}.version is {database.Version}, but the data is of version "
-                + $"{version}. Set it to {version}, or upgrade: run `controlplane app db export` and `destroy`, "
-                + "deploy, and run `import`");
-        }
+        var claims = await store.ListAsync(PersistentVolumeClaim.Resource, stop);
+        var current = claims.Where(claim => DatabaseWorld.IsLabeledWithVersion(claim.ToDocument()))
+            .Max(claim => database.VersionOf(claim.Name)) ?? database.Version;
+        if (current != database.Version) throw new UserException(database.MismatchWith(current));
     }
 
-    private static async Task CreateMissingAsync(
-        AppStore store, AppDatabase database, CancellationToken stop, bool isDryRun)
+    private static async Task DryRunAsync(AppStore store, DatabaseObjects database, CancellationToken stop)
     {
-        // The policy exists before the pod does.
-        await CreateAsync(Secret.Resource, DatabaseCredentials.NewSecret(database));
+        await CreateAsync(Secret.Resource, database.NewSecret("unused", tlsPem: null));
         await CreateAsync(PersistentVolumeClaim.Resource, database.NewClaim());
         await CreateAsync(NetworkPolicyView.Resource, database.NewPolicy());
         await CreateAsync(Service.Resource, database.NewService());
+        var setKey = store.KeyOf(StatefulSet.Resource, database.Name);
+        await store.WriteAsync(setKey, database.StatefulSetOf, stop, isDryRun: true);
+        if (database.IsReplicated) await MemberPreflight.ValidateAsync(store, database, stop);
+
+        // The members must run to find the newest data, and only a deploy with replicas builds their image.
+        var standby = store.KeyOf(PersistentVolumeClaim.Resource, database.Members.ClaimOf(DatabaseMembers.Added[0]));
+        if (!database.IsReplicated && await store.FindOwnAsync(setKey, stop) is null
+            && await store.FindOwnAsync(standby, stop) is not null)
+        {
+            throw new UserException($"statefulset/{database.Name} was deleted, and other members may have newer data; "
+                + "first deploy with databases.postgres.replicas: 3");
+        }
 
         async Task CreateAsync(ResourceDescriptor resource, JsonObject document)
         {
             var key = store.KeyOf(resource, document.Text("metadata", "name"));
             var found = await store.FindOwnAsync(key, stop);
-            if (found is null) await store.CreateAsync(resource, document, stop, isDryRun);
-            else if (found.ToDocument().At("metadata", "deletionTimestamp") is not null)
+            if (found is null) await store.CreateAsync(resource, document, stop, isDryRun: true);
+            else if (found.ToDocument().IsTerminating())
             {
                 throw new UserException($"{resource.Plural}/{key.Name} is being deleted; try again once it is gone");
             }
         }
-    }
-
-    /// <returns>Whether the claim has grown.</returns>
-    private async Task<bool> ResizeAsync(AppDatabase database, ResourceObject claim, CancellationToken stop)
-    {
-        if (!database.Settings.HasSize) return false;
-        var wanted = database.Settings.Size;
-        var size = claim.ToDocument().Text("spec", "resources", "requests", "storage");
-        if (Quantity.Parse(wanted) < Quantity.Parse(size))
-        {
-            context.Error.WriteLine($"warning: databases.{database.Engine.Name}.size is {wanted}, but its "
-                + $"claim has {size} and cannot shrink");
-        }
-
-        if (Quantity.Parse(wanted) <= Quantity.Parse(size)) return false;
-        var spec = new JsonObject { ["resources"] = database.NewClaim().At("spec", "resources")!.DeepClone() };
-        await Store.Client.MergePatchAsync(claim.Key, new() { ["spec"] = spec }, stop);
-        context.Out.WriteLine($"{database.Engine.Name}: growing from {size} to {wanted}");
-        return true;
     }
 }

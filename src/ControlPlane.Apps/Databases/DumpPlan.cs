@@ -12,28 +12,32 @@ internal sealed partial class DumpPlan
 {
     private const string Name = """(?:(?:"[^"]*")+|[\w$\x80-\xff]+)""";
     private const string Roles = $"(?<role>{Name})(?:, (?<role>{Name}))*";
-    private const string App = "\"app\"", HerokuSchema = "\"_heroku\"";
+    private const string App = "\"app\"", HerokuSchema = "\"_heroku\"", PublicSchema = "\"public\"";
     private const int BufferBytes = 1 << 16;
 
     private readonly Dictionary<string, int> _objectsByOwner = [];
     private readonly SortedSet<string> _roles = new(StringComparer.Ordinal);
-    private readonly HashSet<string> _schemas = ["\"public\"", "\"pg_catalog\""];
-    private readonly HashSet<string> _extensionSchemas = [];
+    private readonly HashSet<string> _schemas = [];
+    private readonly List<string> _privileged = [];
+    private readonly List<string> _eventTriggers = [];
     private readonly List<string> _deferred = [];
     private readonly List<string> _notes = [];
     private readonly List<SqlStatement> _omitted = [];
 
-    /// <summary>The extensions that the dump creates.</summary>
+    /// <summary>The extensions that a script creates by itself, and so as <c>app</c>.</summary>
     public List<string> Extensions { get; } = [];
 
-    /// <summary>Empty if it is unknown.</summary>
+    /// <summary>The LC_COLLATE. Empty for the default, which sorts by code point.</summary>
     public string Locale { get; private set; } = "";
+
+    /// <summary>The LC_CTYPE that goes with <see cref="Locale"/>.</summary>
+    public string CharacterType { get; private set; } = "";
 
     // The role of the source's app.
     private string Owner => _objectsByOwner.Count == 0 ? App : _objectsByOwner.MaxBy(pair => pair.Value).Key;
 
     /// <param name="isArchive">Whether pg_restore has printed the script, which is then not what is loaded.</param>
-    /// <param name="isGenerated">Whether it is from pg_dump. Any other script runs as it is.</param>
+    /// <param name="isGenerated">Whether it is from pg_dump. Otherwise only extensions are taken over.</param>
     /// <exception cref="UserException">The script would leave the staging database.</exception>
     public static DumpPlan Of(Stream script, bool isArchive, bool isGenerated)
     {
@@ -47,8 +51,7 @@ internal sealed partial class DumpPlan
 
             if (Extension().Match(statement.Text) is { Success: true } extension)
             {
-                plan.Extensions.Add(extension.Groups["name"].Value.Trim('"'));
-                if (isGenerated) plan._extensionSchemas.UnionWith(ValuesOf(extension, "schema"));
+                if (plan.TakesOverExtension(extension, isGenerated)) plan._omitted.Add(statement);
             }
             else if (isGenerated && plan.TakesOver(statement.Text)) plan._omitted.Add(statement);
         }
@@ -62,7 +65,7 @@ internal sealed partial class DumpPlan
         return plan;
     }
 
-    /// <summary>Returns the SQL to run before the dump.</summary>
+    /// <summary>Returns the SQL that the superuser runs before the dump, in the empty database.</summary>
     public string Before()
     {
         var lines = new List<string>();
@@ -71,15 +74,24 @@ internal sealed partial class DumpPlan
             lines.Add($"select {Literal($"create role {role}")} where to_regrole({Literal(role)}) is null \\gexec");
         }
 
-        // Heroku leaves the schema of its extensions out of some dumps.
-        lines.AddRange(_extensionSchemas.Except(_schemas).Select(schema => $"create schema if not exists {schema};"));
+        // The policies and grants that name the former owner then apply to the app.
+        var owner = Owner;
+        if (IsForeign(owner) && _roles.Contains(owner))
+        {
+            lines.Add($"select {Literal($"grant {owner} to app")} from pg_roles "
+                + $"where oid = to_regrole({Literal(owner)}) and not rolsuper \\gexec");
+        }
+
+        var schemas = _schemas.Except([PublicSchema, "\"pg_catalog\""]);
+        lines.AddRange(schemas.Select(schema => $"create schema {schema} authorization app;"));
+        lines.AddRange(_privileged);
         return string.Join('\n', lines) + '\n';
     }
 
-    /// <summary>Returns the SQL to run after the dump. Each statement may fail by itself.</summary>
+    /// <summary>Returns the SQL that the superuser runs after the dump. Each statement may fail by itself.</summary>
     public string After(string database)
     {
-        var lines = new List<string> { "set client_min_messages = warning;" };
+        var lines = new List<string>();
         var owner = Owner;
         foreach (var statement in _deferred)
         {
@@ -88,14 +100,10 @@ internal sealed partial class DumpPlan
                 match => ValuesOf(match, "role").Contains(owner) ? $"{match.Groups["start"].Value}app" : match.Value));
         }
 
-        // The policies and grants that name the former owner then apply to the app.
-        if (IsForeign(owner) && _roles.Contains(owner))
-        {
-            lines.Add($"select {Literal($"grant {owner} to app")} from pg_roles "
-                + $"where oid = to_regrole({Literal(owner)}) and not rolsuper \\gexec");
-        }
-
         if (_schemas.Contains(HerokuSchema)) lines.Add("drop schema _heroku cascade;");
+
+        // Last, so that no statement of this session fires them.
+        lines.AddRange(_eventTriggers);
         return string.Join('\n', lines) + '\n';
     }
 
@@ -153,6 +161,18 @@ internal sealed partial class DumpPlan
             return true;
         }
 
+        if (EventTrigger().IsMatch(text))
+        {
+            if (!HerokuFunction().IsMatch(text)) _eventTriggers.Add(text);
+            return true;
+        }
+
+        if (Publication().IsMatch(text))
+        {
+            _privileged.Add(text);
+            return true;
+        }
+
         if (Deferred().IsMatch(text))
         {
             _roles.UnionWith(ValuesOf(Grantees().Match(text), "role"));
@@ -163,20 +183,49 @@ internal sealed partial class DumpPlan
 
         if (text.StartsWith("CREATE DATABASE ", StringComparison.Ordinal))
         {
-            Locale = LocaleOption().Match(text).Groups[1].Value;
+            ReadLocale(text);
             if (text.Contains("ICU_LOCALE")) _notes.Add("dropped the ICU locale, so text may sort differently");
         }
 
         _roles.UnionWith(ValuesOf(RoleReference().Match(text), "role"));
         _schemas.UnionWith(ValuesOf(Schema().Match(text), "schema"));
-        return Unportable().IsMatch(text);
+        return Schema().IsMatch(text) || DropOfPrepared().IsMatch(text) || Unportable().IsMatch(text);
+    }
+
+    private bool TakesOverExtension(Match extension, bool isGenerated)
+    {
+        var name = extension.Groups["name"].Value;
+        var schema = ValuesOf(extension, "schema").SingleOrDefault(PublicSchema);
+
+        // Any other script creates its own schemas, which do not exist yet.
+        if (!extension.Groups["end"].Success || (!isGenerated && schema != PublicSchema))
+        {
+            Extensions.Add(name.Trim('"'));
+            return false;
+        }
+
+        // Heroku leaves the schema of its extensions out of some dumps.
+        _schemas.Add(schema);
+        _privileged.Add($"create extension if not exists {name} schema {schema} cascade;");
+        return true;
+    }
+
+    private void ReadLocale(string createDatabase)
+    {
+        if (createDatabase.Contains("LOCALE_PROVIDER = builtin")) return;
+        var order = LocaleOption().Match(createDatabase).Groups[1].Value;
+        CharacterType = CharacterTypeOption().Match(createDatabase).Groups[1].Value;
+        Locale = IsUnicodeC(order) ? "C" : order;
+        if (Locale == "C" && IsUnicodeC(CharacterType)) Locale = "";
+
+        static bool IsUnicodeC(string locale) => locale.ToUpperInvariant() is "C.UTF-8" or "C.UTF8";
     }
 
     [GeneratedRegex(@"^(\\c(onnect)?|(drop|create)\s+database)\s", RegexOptions.IgnoreCase)]
     private static partial Regex OtherDatabase();
 
-    [GeneratedRegex($"^CREATE EXTENSION (?:IF NOT EXISTS )?(?<name>{Name})(?: WITH SCHEMA (?<schema>{Name}))?",
-        RegexOptions.IgnoreCase)]
+    [GeneratedRegex($"^CREATE EXTENSION (?:IF NOT EXISTS )?(?<name>{Name})(?:(?: WITH)? SCHEMA (?<schema>{Name}))?"
+        + @"(?<end>(?: CASCADE)?\s*;\z)?", RegexOptions.IgnoreCase)]
     private static partial Regex Extension();
 
     [GeneratedRegex($"^CREATE SCHEMA (?<schema>{Name})")]
@@ -203,7 +252,24 @@ internal sealed partial class DumpPlan
     [GeneratedRegex(" (?:LOCALE|LC_COLLATE) = '([^']*)'")]
     private static partial Regex LocaleOption();
 
-    // An older server rejects the timeout of pg_dump 17. The others name the source's disks and roles.
-    [GeneratedRegex(@"^(SET (transaction_timeout|default_tablespace) |(RE)?SET SESSION AUTHORIZATION)")]
+    [GeneratedRegex(" (?:LOCALE|LC_CTYPE) = '([^']*)'")]
+    private static partial Regex CharacterTypeOption();
+
+    [GeneratedRegex("^(CREATE|ALTER|COMMENT ON) EVENT TRIGGER ")]
+    private static partial Regex EventTrigger();
+
+    [GeneratedRegex(@"EXECUTE \w+ ""?_heroku""?\.")]
+    private static partial Regex HerokuFunction();
+
+    [GeneratedRegex($"^CREATE PUBLICATION {Name} (FOR ALL|WITH) ")]
+    private static partial Regex Publication();
+
+    // From pg_dump --clean.
+    [GeneratedRegex("^DROP (SCHEMA|EXTENSION|PUBLICATION) ")]
+    private static partial Regex DropOfPrepared();
+
+    // An older server rejects the timeout of pg_dump 17, and app cannot bypass row security. The others name the
+    // source's disks and roles.
+    [GeneratedRegex(@"^(SET (transaction_timeout|row_security|default_tablespace) |(RE)?SET SESSION AUTHORIZATION)")]
     private static partial Regex Unportable();
 }

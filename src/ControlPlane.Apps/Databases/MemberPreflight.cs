@@ -4,76 +4,104 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
+using ControlPlane.Databases.Engines;
+using ControlPlane.Databases.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Databases;
 
 /// <summary>Finds out whether three members can run, and on which image, while the database is unchanged.</summary>
-internal sealed class MemberPreflight(MemberGroup group, AppDatabase database)
+internal sealed class MemberPreflight(ReleaseContext context, DatabaseObjects database, CancellationToken stop)
 {
     private const string Process = "postgres-preflight";
 
     private static readonly TimeSpan SchedulingTime = TimeSpan.FromSeconds(15);
 
-    private readonly AppStore _store = group.Store;
-    private readonly CancellationToken _stop = group.Stop;
+    private readonly AppStore _store = context.Store;
+
+    private IPodTools Tools => context.Tools
+        ?? throw new UserException("postgres has an unfinished change of its members; run `controlplane deploy`");
 
     /// <summary>The checks that need only dry runs.</summary>
-    public static async Task ValidateAsync(AppStore store, AppDatabase declared, CancellationToken stop)
+    public static async Task ValidateAsync(AppStore store, DatabaseObjects declared, CancellationToken stop)
     {
         var claim = await store.FindOwnAsync(store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim), stop)
             ?? await store.CreateAsync(PersistentVolumeClaim.Resource, declared.NewClaim(), stop, isDryRun: true);
-        var database = declared.On(claim.ToDocument());
-        if (database.IsSuperuser)
+        if (declared.On(claim.ToDocument()).ReplicaObstacle is { } obstacle)
         {
-            var remedy = !database.PredatesRoles ? "set superuser: false" : "release 0.4 created this database, so "
-                + "run `controlplane app db export` and `destroy`, deploy with superuser: false, and run `import`";
-            throw new UserException("databases.postgres.replicas: 3 needs a role app that is no superuser, which "
-                + $"could read the members' credentials; {remedy}");
+            throw new UserException($"databases.postgres.{obstacle}");
         }
 
-        var set = await store.FindOwnAsync(store.KeyOf(StatefulSet.Resource, database.Name), stop);
-        if (MemberTemplate.IsMember(set?.ToDocument())) return;
-        await new PatroniState(store, database.Members, stop).GrantAsync(isDryRun: true);
+        var secret = await store.FindOwnAsync(store.KeyOf(Secret.Resource, declared.Members.SharedName), stop);
+        if (secret is not null) return;
+        if (await DatabaseDriver.TryDeclareAsync(store, declared, isDryRun: true, stop) is not null) return;
+        try
+        {
+            var (roles, role) = declared.Members.NewAccess().First();
+            var key = store.KeyOf(roles, declared.Members.SharedName);
+            await store.WriteAsync(key, stored => stored ?? role, stop, isDryRun: true);
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            throw new UserException("below version level 7, the first deploy with databases.postgres.replicas: 3 "
+                + $"creates a Role, and so needs the role admin in {store.Namespace}. {denied.Message}");
+        }
     }
 
     /// <summary>Returns the members' image.</summary>
     public async Task<string> RunAsync()
     {
-        var stored = await group.FindSetAsync(DatabaseMembers.First);
+        var stored = await FindSetAsync();
         if (MemberTemplate.IsMember(stored) && database.HasImage(stored!))
         {
             return MemberTemplate.ContainerOf(stored!).Text("image");
         }
 
-        var wanted = MemberTemplate.ToSingle(database.StatefulSetOf(stored?.DeepClone().AsObject()), group.Objects);
         await DeletePodsAsync();
-        var isNew = !MemberTemplate.IsMember(stored) && await group.State.FindSharedHistoryAsync() is null;
-        if (isNew) await RequireNodesAsync(wanted);
-        var choosing = ChooseImageAsync(wanted);
-        await group.KeepLockDuringAsync(choosing);
-        await DeletePodsAsync();
-        return await choosing;
+        var standby = _store.KeyOf(PersistentVolumeClaim.Resource, database.Members.ClaimOf(DatabaseMembers.Added[0]));
+        var isNew = !MemberTemplate.IsMember(stored) && await _store.FindOwnAsync(standby, stop) is null;
+        if (isNew) await RequireNodesAsync(SingleOf(stored));
+        return await ChooseImageAsync();
     }
+
+    /// <summary>Returns the declared image if it has Patroni, and otherwise builds one.</summary>
+    public async Task<string> ChooseImageAsync()
+    {
+        try
+        {
+            return await ChooseImageAsync(SingleOf(await FindSetAsync()));
+        }
+        finally
+        {
+            await DeletePodsAsync();
+        }
+    }
+
+    private async Task<JsonObject?> FindSetAsync() =>
+        (await _store.FindOwnAsync(_store.KeyOf(StatefulSet.Resource, database.Name), stop))?.ToDocument();
+
+    private JsonObject SingleOf(JsonObject? stored) =>
+        MemberTemplate.ToSingle(database.StatefulSetOf(stored), database.Members);
 
     // A team may not read nodes. Placeholders also account for taints, free capacity and quotas.
     private async Task RequireNodesAsync(JsonObject set)
     {
-        var count = await group.FindPodAsync(DatabaseMembers.First) is { IsBound: true } ? 2 : 3;
-        var pod = NewPod(set, database.Settings.Image);
-        MemberTemplate.KeepAwayFrom(pod.ObjectOrNew("spec"), group.Objects.Labels());
+        var first = await _store.Client.FindAsync<Pod>(_store.Namespace, $"{database.Name}-0", stop);
+        var count = first is { IsBound: true } ? 2 : 3;
+        var pod = NewPod(set, database.Image);
+        MemberTemplate.KeepAwayFrom(pod.ObjectOrNew("spec"), database.Members.Labels());
         MemberTemplate.KeepAwayFrom(pod.ObjectOrNew("spec"), pod.Object("metadata", "labels")!.DeepClone().AsObject());
         string? problem;
         try
         {
-            for (var i = 0; i < count; i++) await _store.CreateAsync(Pod.Resource, pod, _stop);
-            await group.UntilAsync(async () => (await PodsAsync()).TrueForAll(one => one.IsBound), SchedulingTime);
+            for (var i = 0; i < count; i++) await _store.CreateAsync(Pod.Resource, pod, stop);
+            await Poll.UntilAsync(PodsAsync, pods => pods.TrueForAll(one => one.IsBound),
+                ProcessFollower.PollInterval * 2, SchedulingTime, TimeProvider.System, stop);
             problem = ProcessFollower.WaitingReasonOf((await PodsAsync()).Find(one => !one.IsBound), Process);
         }
         catch (ApiException rejected) when (rejected.Status.Code == 403)
@@ -89,24 +117,24 @@ internal sealed class MemberPreflight(MemberGroup group, AppDatabase database)
 
     private async Task<string> ChooseImageAsync(JsonObject set)
     {
-        var declared = database.Settings.Image;
+        var declared = database.Image;
         if (await TryRunAsync(declared, DatabaseMemberScripts.HasPatroni, Stream.Null)) return declared;
-        group.Context.Out.WriteLine($"postgres: adding Patroni to {declared}");
-        return await group.Tools.ExtendAsync(declared, $"{database.App}.postgres", async (basis, layer) =>
+        context.Out.WriteLine($"postgres: adding Patroni to {declared}");
+        return await Tools.ExtendAsync(declared, $"{database.App}.postgres", async (basis, layer) =>
         {
             if (await TryRunAsync(basis, DatabaseMemberScripts.Build, layer)) return;
             throw new UserException($"cannot add Patroni to {declared}; set databases.postgres.image to an image "
                 + "that has Patroni 4, or whose apt can download it. Nothing was changed.");
-        }, _stop);
+        }, stop);
 
         async Task<bool> TryRunAsync(string image, string script, Stream output) =>
-            await group.Tools.RunAsync(NewPod(set, image), DatabaseEngine.CommandOf(script), output, _stop) == 0;
+            await Tools.RunAsync(NewPod(set, image), DatabaseEngine.CommandOf(script), output, stop) == 0;
     }
 
     // Has a member's placement and resources, but neither its data nor its credentials.
     private JsonObject NewPod(JsonObject set, string image)
     {
-        var lifetimeSeconds = (long)group.Context.Timeout.TotalSeconds + 60;
+        var lifetimeSeconds = (long)context.Timeout.TotalSeconds + 60;
         var container = new JsonObject { ["name"] = Process, ["image"] = image };
         container.SetTexts("command", ["sleep", $"{lifetimeSeconds}"]);
         container.Restore("resources", MemberTemplate.ContainerOf(set));
@@ -119,8 +147,8 @@ internal sealed class MemberPreflight(MemberGroup group, AppDatabase database)
         spec["terminationGracePeriodSeconds"] = 0;
         foreach (var name in (string[])["data", "tmp"])
         {
-            AppVersion.SetItem(spec, "volumes", name, "emptyDir", new JsonObject());
-            AppVersion.SetItem(container, "volumeMounts", name, "mountPath", $"/{name}");
+            ContainerEdits.SetItem(spec, "volumes", name, "emptyDir", new JsonObject());
+            ContainerEdits.SetItem(container, "volumeMounts", name, "mountPath", $"/{name}");
         }
 
         var pod = _store.NewObject("v1", "Pod", "");
@@ -132,10 +160,10 @@ internal sealed class MemberPreflight(MemberGroup group, AppDatabase database)
     }
 
     private Task<List<Pod>> PodsAsync() => _store.Client.ListAsync<Pod>(
-        new(_store.Namespace, $"{AppLabels.App}={database.App},{AppLabels.Process}={Process}"), _stop);
+        new(_store.Namespace, $"{AppLabels.App}={database.App},{AppLabels.Process}={Process}"), stop);
 
     private async Task DeletePodsAsync()
     {
-        foreach (var pod in await PodsAsync()) await _store.Client.DeleteIfExistsAsync(pod, _stop);
+        foreach (var pod in await PodsAsync()) await _store.Client.DeleteIfExistsAsync(pod, stop);
     }
 }

@@ -1,29 +1,26 @@
 using System.Globalization;
-using System.Text.RegularExpressions;
+using ControlPlane.Cli;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Databases;
 
 /// <summary>A moment of a database's claim. A VolumeRestore selects it by <see cref="BackupName"/> (ADR 202).</summary>
 /// <param name="Time">Null for the end of the archive.</param>
-internal sealed partial record RecoveryTarget(string Claim, DateTimeOffset? Time)
+internal sealed record RecoveryTarget(string Claim, DateTimeOffset? Time)
 {
     private const string Latest = "latest", NameFormat = "yyyyMMdd-HHmmss-ffffff";
 
     public string BackupName =>
         $"{Claim}.at-{Time?.UtcDateTime.ToString(NameFormat, CultureInfo.InvariantCulture) ?? Latest}";
 
-    /// <exception cref="InputException">It is not a time with a zone.</exception>
+    /// <exception cref="InputException">It is not an age or a time with a zone.</exception>
     public static RecoveryTarget OfFlag(string claim, string text)
     {
         if (text == Latest) return new(claim, null);
-        if (TimeWithZone().IsMatch(text) && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, out var time))
-        {
-            return new(claim, time);
-        }
 
-        throw new InputException(
-            $"--time: \"{text}\" is not a time with a zone; use one such as 2030-01-31T14:05:00+01:00, or {Latest}");
+        // The only age without a unit, and more likely a script's mistake.
+        if (text.Trim() == "0") throw new InputException($"--time: \"0\" is not a time; did you mean {Latest}?");
+        return new(claim, TimeArgument.Parse("--time", text, TimeProvider.System.GetUtcNow(), Latest));
     }
 
     /// <returns>Null for any other name.</returns>
@@ -35,7 +32,4 @@ internal sealed partial record RecoveryTarget(string Claim, DateTimeOffset? Time
             text, NameFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
             ? new(claim, time) : null;
     }
-
-    [GeneratedRegex(@"^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)? ?(Z|[+-]\d\d(:?\d\d)?)\z")]
-    private static partial Regex TimeWithZone();
 }

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Apps.Builds;
 using ControlPlane.Apps.Databases;
+using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Recipes;
 using ControlPlane.Apps.Releases;
@@ -44,6 +45,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var settings = definition.Settings;
         var planner = await NewPlannerAsync(store, files.Paths, definition, current, stop);
         var plan = planner.Plan();
+        if (plan is LayerPlan layer) plan = ServedSources.Guard(layer, directory, files.Paths, settings);
         if (definition.IsInherited)
         {
             plan.Report.Add($"No Procfile or {Appfile.FileName} here: keeping the app's processes and settings");
@@ -63,7 +65,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
             Hosts = settings.Hosts,
             Settings = settings,
             UserId = settings.UserId,
-            IsAdopted = planner.IsAdopted,
+            Defaults = planner.Defaults,
         }.WithHosts(request.Hosts);
 
         var mirrors = ImagePush.ParseMirrors(request.Registries);
@@ -92,6 +94,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
 
         // AnnounceAsync moves the tag only in the cluster's own registry.
         if (request.Registry is not null) await ImagePush.PushAsync(publisher, image, target, terminal, stop);
+        await DatabaseMaintenance.AnnounceUpdatesAsync(session, app, publisher, plan, stop);
         await session.AnnounceAsync(release, stop);
     }
 
@@ -114,16 +117,19 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         AppStore store, List<string> files, AppDefinition definition, AppVersion? current, CancellationToken stop)
     {
         var previous = await store.ListAsync(Deployment.Resource, stop);
-        var isAdopted = current?.IsAdopted ?? previous.Any(old => AppVersion.PredatesReleases(old.ToDocument()));
+        var before = current?.Defaults ?? DefaultsMarkers.OfDeployments(previous);
+        var defaults = definition.Settings.Defaults ?? before ?? DefaultsTable.Newest;
+
+        // Otherwise the release prints these lines.
+        if (request.IsDryRun) terminal.Error.WriteLines(DefaultsTable.DescribeChanges(before ?? defaults, defaults));
         var stored = current?.Flags
             ?? (previous is [var first, ..] ? first.As<Deployment>().Metadata.Annotations : null);
         stored ??= new Dictionary<string, string>();
-        var project = new Project(request.Directory, files) { HasDefaultsOfV04 = DeployFlags.HasDefaultsOfV04(stored) };
+        var project = new Project(request.Directory, files) { Defaults = defaults };
         return new(request, project, definition.Processes, definition.Settings)
         {
             Stored = stored,
             Namespace = store.Namespace,
-            IsAdopted = isAdopted,
         };
     }
 
@@ -192,5 +198,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var list = new JsonObject { ["apiVersion"] = "v1", ["kind"] = "List", ["items"] = objects };
         if (format == "json") terminal.Out.WriteJson(list);
         else terminal.WriteYaml(objects);
+        terminal.Error.WriteLine("Note: these objects are for review, and do not run if you apply them: the image is "
+            + "not pushed, and the Secrets and the release are missing. Deploy without --dry-run.");
     }
 }

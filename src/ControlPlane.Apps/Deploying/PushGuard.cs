@@ -35,7 +35,7 @@ internal static class PushGuard
 
         // The deployed setting comes first, because a stale commit may predate it.
         var isEnforced = current.Version.Settings.IsFastForwardOnly ?? pushed.IsFastForwardOnly
-            ?? !DeployFlags.HasDefaultsOfV04(flags);
+            ?? current.Version.Defaults.IsFastForwardOnly;
         var problem = $"this push does not contain the commit of {release}";
         if (!isEnforced) return $"{problem}; to reject such pushes, set `fastForwardOnly: true` in {Appfile.FileName}";
         throw new UserException($"{problem}; merge that commit first, or replace it with `git push --force`");

@@ -37,7 +37,7 @@ internal sealed class RemoteHelper(
     public async Task<int> ServeAsync(string address, CancellationToken stop)
     {
         var pushes = new List<string>();
-        while (await terminal.In.ReadLineAsync(stop) is { } line)
+        while (await BoundedInput.ReadLineAsync(terminal.In, stop) is { } line)
         {
             switch (line.Split(' ', 3))
             {

@@ -1,7 +1,10 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Resources;
+using ControlPlane.Databases.Objects;
+using ControlPlane.Databases.Planning;
 
 namespace ControlPlane.Apps.Locking;
 
@@ -11,7 +14,7 @@ namespace ControlPlane.Apps.Locking;
 /// </summary>
 internal sealed class ReleaseLock(IResourceClient client, ResourceObject lease)
 {
-    public const string Label = "controlplane.dev/release-lock";
+    public const string Label = DatabaseObjects.LockLabel;
 
     /// <summary>A lock that is seen unchanged for this long is abandoned. Clocks are never compared.</summary>
     public static readonly TimeSpan Duration = TimeSpan.FromSeconds(30);
@@ -29,10 +32,34 @@ internal sealed class ReleaseLock(IResourceClient client, ResourceObject lease)
         await RenewAsync(stop);
     }
 
+    /// <summary>Renews the lock until the task has ended, in whatever way. The caller then awaits the task.</summary>
+    public async Task KeepDuringAsync(Task task, CancellationToken stop)
+    {
+        while (!task.IsCompleted)
+        {
+            await KeepAsync(stop);
+            await task.WaitAsync(TimeSpan.FromSeconds(1), stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            stop.ThrowIfCancellationRequested();
+        }
+    }
+
     /// <summary>Renews the lock, or takes it over. Fails with 409 or 404 if another holder has done so.</summary>
-    public async Task RenewAsync(CancellationToken stop)
+    public Task RenewAsync(CancellationToken stop) => RenewAsync(_lease.ToDocument(), stop);
+
+    /// <summary>Lets the holder change the objects of the app's databases itself.</summary>
+    public Task PauseDatabaseControllerAsync(CancellationToken stop) => DelegateAsync(null, stop);
+
+    public Task ResumeDatabaseControllerAsync(CancellationToken stop) => DelegateAsync("true", stop);
+
+    private Task DelegateAsync(string? value, CancellationToken stop)
     {
         var document = _lease.ToDocument();
+        document.Annotate(DatabaseAnnotations.Delegated, value);
+        return RenewAsync(document, stop);
+    }
+
+    private async Task RenewAsync(JsonObject document, CancellationToken stop)
+    {
         document.ObjectOrNew("spec")["leaseTransitions"] = (document.Number("spec", "leaseTransitions") ?? 0) + 1;
         _lease = await client.UpdateAsync(_lease.Key, null, JsonBytes.Of(document), WriteQuery.Default, stop);
     }

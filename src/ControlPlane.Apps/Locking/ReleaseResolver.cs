@@ -15,7 +15,6 @@ using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
-using ControlPlane.Controllers.Deployments;
 
 namespace ControlPlane.Apps.Locking;
 

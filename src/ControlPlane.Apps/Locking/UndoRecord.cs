@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Controllers.Deployments;
+using ControlPlane.Api.Kinds.Deployments;
 
 namespace ControlPlane.Apps.Locking;
 

@@ -10,7 +10,6 @@ using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Client.Yaml;
-using ControlPlane.IngressProxy;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
@@ -72,15 +71,15 @@ internal static class AppAccessRules
         }
 
         var password = given ?? RandomNumberGenerator.GetHexString(24, lowercase: true);
-        if (Encoding.UTF8.GetByteCount(password) is 0 or > PasswordHashes.SizeMaxBytes
+        if (Encoding.UTF8.GetByteCount(password) is 0 or > Bcrypt.PasswordBytesMax
             || password.Any(one => char.IsControl(one) || one is '\uFFFD' or '\uFEFF'))
         {
-            throw new InputException($"the password must be 1 to {PasswordHashes.SizeMaxBytes} bytes of plain UTF-8");
+            throw new InputException($"the password must be 1 to {Bcrypt.PasswordBytesMax} bytes of plain UTF-8");
         }
 
         var store = app.Store;
         await RequireAsync(store, Access, stop);
-        var line = Encoding.UTF8.GetBytes($"{user}:{PasswordHashes.Create(password)}\n");
+        var line = Encoding.UTF8.GetBytes($"{user}:{Bcrypt.Hash(password)}\n");
         await store.WriteAsync(store.KeyOf(Secret.Resource, SecretOf(store)), existing =>
         {
             var secret = existing ?? store.NewObject("v1", "Secret", SecretOf(store));

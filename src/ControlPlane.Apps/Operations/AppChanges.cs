@@ -115,6 +115,12 @@ internal static partial class AppChanges
         var counts = changes.Select(change => CountOf(version, change.Process, change.Count)).ToList();
         foreach (var ((process, _), count) in changes.Zip(counts))
         {
+            if (version.Settings.FindSchedule(process) is not null)
+            {
+                await ScheduleWriter.SuspendAsync(app.Store, version, process, count == 0, app.Terminal.Out, stop);
+                continue;
+            }
+
             var key = app.Store.KeyOf(Deployment.Resource, version.NameOf(process));
             await app.Store.WriteAsync(key, old => AppVersion.Scale(old, key.Name, count), stop);
             app.Terminal.Out.WriteLine($"{process}: scaling to {count}");
@@ -150,6 +156,7 @@ internal static partial class AppChanges
                 UserId = source.Version.UserId,
             };
             var config = await target.Store.ConfigAsync(null, stop);
+            version = version.WithDefaults(source.Version.Settings.Defaults ?? current.Defaults);
             version = AppSchedules.ForPromotion(version, source.Version);
             var replaced = (await target.Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
             version = DatabaseCarryOver.ForPromotion(
@@ -160,9 +167,14 @@ internal static partial class AppChanges
         await target.AnnounceAsync(release, stop);
 
         // The settings of an app that predates releases are the edits of its Deployments.
-        async Task<AppVersion> FirstAsync() => (await target.Store.ListAsync(Deployment.Resource, stop))
-            .Any(old => AppVersion.PredatesReleases(old.ToDocument()))
-            ? source.Version with { Settings = AppSettings.Empty, IsAdopted = true } : source.Version;
+        async Task<AppVersion> FirstAsync()
+        {
+            var existing = await target.Store.ListAsync(Deployment.Resource, stop);
+            if (DefaultsMarkers.OfDeployments(existing) is not { } defaults) return source.Version;
+            var first = source.Version.WithDefaults(defaults);
+            var hasOwnSettings = existing.Any(old => DefaultsMarkers.PredatesReleases(old.ToDocument()));
+            return hasOwnSettings ? first with { Settings = AppSettings.Empty } : first;
+        }
     }
 
     public static async Task DestroyAsync(AppSession app, CancellationToken stop)
@@ -171,6 +183,7 @@ internal static partial class AppChanges
 
         // The lock keeps a concurrent release from recreating objects. Traffic stops first, and the releases go last.
         var held = await (await app.ReleaserAsync(stop)).LockAsync(stop);
+        await held.PauseDatabaseControllerAsync(stop);
         var keys = await store.ServiceKeysAsync(stop);
         foreach (var resource in (ResourceDescriptor[])[IngressView.Resource, Service.Resource, Deployment.Resource,
             Job.Resource, Pod.Resource, PersistentVolumeClaim.Resource, Secret.Resource, ConfigMap.Resource])
@@ -178,6 +191,7 @@ internal static partial class AppChanges
             keys.AddRange((await store.ListAsync(resource, stop)).Select(one => one.Key));
         }
 
+        await DatabaseSession.SelectDatabasesAsync(app, keys, stop);
         if (keys.Count > 0)
         {
             // Unlabeled objects go first, so that an interrupted command can be repeated.
@@ -186,10 +200,11 @@ internal static partial class AppChanges
             keys.InsertRange(0, [store.KeyOf(Secret.Resource, store.EnvSecret), .. tags.Select(tag => tag.Key)]);
         }
 
+        await DatabaseSession.FlushBeforeDestroyAsync(app, held, keys, stop);
         foreach (var key in keys)
         {
             await held.RenewAsync(stop);
-            await store.DeleteAsync(key, stop);
+            await DatabaseSession.DeletePartAsync(store, key, stop);
         }
 
         await held.UnlockAsync(stop);
@@ -220,7 +235,13 @@ internal static partial class AppChanges
 
     private static int CountOf(AppVersion version, string process, string? given)
     {
-        if (!version.LongRunning.Contains(process)) throw AppReports.NoProcess(process, version.LongRunning);
+        var known = version.LongRunning.Concat(version.Settings.Schedules.Select(one => one.Name)).ToList();
+        if (!known.Contains(process)) throw AppReports.NoProcess(process, known);
+        if (version.Settings.FindSchedule(process) is not null && given is not ("0" or "1"))
+        {
+            throw new InputException($"{process}: a schedule cannot have \"{given}\"; use 0 to suspend it, or 1");
+        }
+
         if (int.TryParse(given, out var count) && count >= 0) return count;
         throw new InputException($"{process}: \"{given}\" is not a count of 0 or more");
     }

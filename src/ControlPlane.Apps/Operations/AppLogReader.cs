@@ -8,14 +8,14 @@ using ControlPlane.Cli.Follow;
 namespace ControlPlane.Apps.Operations;
 
 /// <summary>Reads an app's log: the lines from the nodes, merged with its releases and failed deploys.</summary>
-internal sealed class AppLogReader(AppStore store, ILogHistory history)
+internal sealed class AppLogReader(AppStore store, ILogHistory history, int tailBytesMax = HistoryTail.ServerBytesMax)
 {
     /// <summary>Returns the lines oldest first. With a tail, they are buffered.</summary>
     public IAsyncEnumerable<HistoryLine> ReadAsync(HistoryQuery query, CancellationToken stop)
     {
         var lines = MergeAsync(query with { Namespace = store.Namespace, App = store.Name }, stop);
         if (query.Tail is not { } left) return lines;
-        return lines.Where(line => line.IsNotice || left-- > 0).Reverse();
+        return lines.Where(line => line.IsNotice || left-- > 0).WithinBudget(tailBytesMax).Reverse();
     }
 
     /// <summary>Like <see cref="ReadAsync"/>, but a notice has the text that <c>app logs</c> prints.</summary>

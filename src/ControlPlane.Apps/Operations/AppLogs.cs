@@ -1,9 +1,9 @@
 using System.Runtime.CompilerServices;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Cli;
@@ -17,7 +17,7 @@ namespace ControlPlane.Apps.Operations;
 /// <c>controlplane app logs</c>. Where a server or an agent is too old to have a log history, it reads the current
 /// pods through <c>pods/log</c>.
 /// </summary>
-internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, bool hasTimestamps)
+internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, LogFormat format)
 {
     // Half of the searches that a node runs for one namespace.
     private const int ParallelReadsMax = 8;
@@ -31,7 +31,7 @@ internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, 
 
     public async Task PrintAsync(CancellationToken stop)
     {
-        var printer = new HistoryPrinter(app.Terminal, ReadAsync, hasTimestamps)
+        var printer = new HistoryPrinter(app.Terminal, ReadAsync, format)
         {
             OnOldNodes = nodes => OpenPodsAsync(nodes, stop),
             OnEmpty = () => RequireSourceAsync(stop),
@@ -53,7 +53,8 @@ internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, 
 
     private IAsyncEnumerable<HistoryLine> ReadAsync(HistoryQuery wanted, CancellationToken stop)
     {
-        var reader = new AppLogReader(app.Store, new LogHistoryClient(app.Cluster.Connection));
+        var history = new LogHistoryClient(app.Cluster.Connection);
+        var reader = new AppLogReader(app.Store, history, HistoryTail.CommandBytesMax);
         var lines = reader.ReadAsync(wanted, stop);
         return wanted is { Tail: > 0, Since: null, Until: null, Grep: null } ? AddPodTailsAsync(lines, stop) : lines;
     }
@@ -106,7 +107,8 @@ internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, 
                 // The line that reports the exit does not count.
                 Tail = query.Tail + 1,
             };
-            var newestFirst = await new LogHistoryClient(app.Cluster.Connection).ReadAsync(own, stop).ToListAsync(stop);
+            var newestFirst = await new LogHistoryClient(app.Cluster.Connection).ReadAsync(own, stop)
+                .WithinBudget(HistoryTail.CommandBytesMax / ParallelReadsMax).ToListAsync(stop);
             var left = query.Tail;
             return newestFirst.FindAll(line => line.Kind != HistoryKind.Output || left-- > 0);
         }
@@ -116,6 +118,13 @@ internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, 
     {
         // A first deploy that failed has pods, but no release.
         if ((await ContainersAsync(stop)).Any()) return;
+        if (query.Source is { } name && AppName.IsValid(name)
+            && (await new AppStore(app.Cluster.Client, app.Store.Namespace, name).ReleasesAsync(stop)).Count > 0
+            && (await app.Store.ReleasesAsync(stop)).Count == 0)
+        {
+            throw new UserException($"\"{name}\" is an app, not a process; use: controlplane app logs --app {name}");
+        }
+
         var version = (await app.Store.CurrentAsync(stop)).Version;
         if (query.Source is null || BuiltInSources.Contains(query.Source)) return;
         string[] known =
@@ -161,11 +170,10 @@ internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, 
             var prefix = app.Terminal.Colorize($"{pod} |", Color.Cyan);
             while (await log.ReadLineAsync(stop) is { } line)
             {
-                var parts = line.Split(' ', 2);
-                var hasTime = Timestamps.TryParse(parts[0], out var time);
-                var text = hasTime ? parts[^1] : line;
-                if ((hasTime && !query.Covers(time)) || !query.Matches(text)) continue;
-                app.Terminal.Out.Unescaped.WriteLine($"{prefix} {(hasTimestamps ? line : text)}");
+                var parsed = LogFormat.ParsePodLine(line, pod, container);
+                if ((parsed.Time != default && !query.Covers(parsed.Time)) || !query.Matches(parsed.Text)) continue;
+                if (format.IsJson) app.Terminal.Out.WriteJsonLine(LogFormat.ToJson(parsed));
+                else app.Terminal.Out.Unescaped.WriteLine($"{prefix} {(format.HasTimestamps ? line : parsed.Text)}");
             }
         }
         catch (Exception failure) when (failure is IOException or ApiException { Status.Code: not 403 })

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Apps.Planning;
@@ -45,6 +46,7 @@ internal static class AppReports
     {
         var status = await StatusOfAsync(app.Store, stop);
         status["databases"] = await new DatabaseReport(app, stop).ReadAsync();
+        status["schedules"] = await SchedulesOfAsync(app.Store, stop);
         if (status.Count("processes") + status.Count("databases") == 0) await app.Store.CurrentAsync(stop);
         var traffic = status["url"] is null ? null : await TrafficOfAsync(app, stop);
         AddHealth(status, app.Store, await AppHealthReader.ReadAsync(app.Store, traffic, stop));
@@ -65,11 +67,10 @@ internal static class AppReports
         app.Terminal.Out.WriteLine();
         Print(app.Terminal, false, status.Items("processes"), "process", "replicas", "ready", "restarts", "command");
         PrintDatabases(app.Terminal, [.. status.Items("databases")]);
-        if (traffic?.Describe() is not { } cells) return;
+        PrintTraffic(app.Terminal, traffic);
+        if (status.Count("schedules") == 0) return;
         app.Terminal.Out.WriteLine();
-        var row = new JsonObject();
-        foreach (var (label, value) in cells) row[label] = value;
-        Print(app.Terminal, false, [row], [.. cells.Select(cell => cell.Label)]);
+        Print(app.Terminal, false, status.Items("schedules"), "schedule", "state", "running", "last", "cron");
     }
 
     public static async Task ReleasesAsync(AppSession app, bool isJson, CancellationToken stop)
@@ -162,6 +163,31 @@ internal static class AppReports
         };
     }
 
+    private static async Task<JsonArray> SchedulesOfAsync(AppStore store, CancellationToken stop)
+    {
+        var rows = new JsonArray();
+        if ((await store.ReleasesAsync(stop)).LastOrDefault()?.Version is not { } version) return rows;
+        foreach (var schedule in version.Settings.Schedules)
+        {
+            var key = store.KeyOf(CronJob.Resource, version.NameOf(schedule.Name));
+            if ((await DatabaseReport.OrNullAsync(store.Client.GetAsync(key, stop)))?.ToDocument() is not { } job)
+            {
+                continue;
+            }
+
+            rows.Add((JsonNode)new JsonObject
+            {
+                ["schedule"] = schedule.Name,
+                ["state"] = job.Flag("spec", "suspend") == true ? "suspended" : "active",
+                ["running"] = job.Count("status", "active"),
+                ["last"] = job.TextOrNull("status", "lastScheduleTime"),
+                ["cron"] = job.Text("spec", "schedule"),
+            });
+        }
+
+        return rows;
+    }
+
     private static void AddHealth(JsonObject status, AppStore store, ClusterSnapshot cluster)
     {
         var health = AppHealth.Of(cluster, store.Namespace, store.Name);
@@ -177,6 +203,15 @@ internal static class AppReports
             var key = store.KeyOf(Deployment.Resource, $"{store.Name}-{process.Text("process")}");
             process["restarts"] = cluster.WorkloadOf(key)?.RestartCount;
         }
+    }
+
+    private static void PrintTraffic(Terminal terminal, ServiceTraffic? traffic)
+    {
+        if (traffic?.Describe() is not { } cells) return;
+        terminal.Out.WriteLine();
+        var row = new JsonObject();
+        foreach (var (label, value) in cells) row[label] = value;
+        Print(terminal, false, [row], [.. cells.Select(cell => cell.Label)]);
     }
 
     private static void PrintDatabases(Terminal terminal, List<JsonObject> databases)

@@ -20,12 +20,15 @@ internal static class AppRun
     // How long the result of a detached run can be looked up.
     private static readonly TimeSpan JobRetention = TimeSpan.FromDays(7);
 
+    public static bool HasTty =>
+        !Console.IsInputRedirected && !Console.IsOutputRedirected && !OperatingSystem.IsWindows();
+
     public static async Task<int> RunAsync(AppSession app, string[] words, CancellationToken stop)
     {
         var version = (await app.Store.CurrentAsync(stop)).Version;
         var command = words is [var line] ? ["/bin/sh", "-c", CommandOf(version, line)] : words;
         return await OnTerminalAsync(app, (pod, openInput, output) =>
-            pod.RunAsync(PodFor(version, words), command, openInput, output, stop));
+            pod.RunAsync(PodFor(version, words), [.. version.Launcher, .. command], openInput, output, stop));
     }
 
     public static async Task<int> RunDetachedAsync(AppSession app, string[] words, CancellationToken stop)
@@ -71,9 +74,10 @@ internal static class AppRun
     }
 
     /// <summary>Connects a command in a pod to this process's streams, and to its terminal if it has one.</summary>
-    public static async Task<int> OnTerminalAsync(AppSession app, Func<OneOffPod, Func<Stream>, Stream, Task<int>> run)
+    public static async Task<int> OnTerminalAsync(
+        AppSession app, Func<OneOffPod, Func<Stream>, Stream, Task<int>> run, bool wantsTty = true)
     {
-        var hasTty = !Console.IsInputRedirected && !Console.IsOutputRedirected && !OperatingSystem.IsWindows();
+        var hasTty = wantsTty && HasTty;
         var pod = new OneOffPod(app.Cluster, app.Store, app.Terminal, app.Timeout)
         {
             Tty = hasTty ? (Console.WindowWidth, Console.WindowHeight) : null,

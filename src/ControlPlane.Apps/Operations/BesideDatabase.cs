@@ -5,12 +5,12 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
-using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Versions;
 using ControlPlane.Cli.Follow;
 using ControlPlane.Client;
+using ControlPlane.Databases.Engines;
+using ControlPlane.Databases.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
@@ -23,7 +23,7 @@ internal sealed class BesideDatabase(DatabaseSession live, CancellationToken sto
 {
     private AppStore Store => live.App.Store;
 
-    private string SetName => AppDatabase.NameOf(Store.Name, live.Engine);
+    private string SetName => DatabaseObjects.NameOf(Store.Name, live.Engine);
 
     private ResourceKey PodKey => Store.KeyOf(Pod.Resource, $"{SetName}-beside");
 
@@ -78,7 +78,7 @@ internal sealed class BesideDatabase(DatabaseSession live, CancellationToken sto
         DatabaseTemplate.SetVariable(container, "LISTEN_ADDRESS", "127.0.0.1");
         var spec = set.Object("spec", "template", "spec")!.DeepClone().AsObject();
         var source = new JsonObject { ["claimName"] = ClaimKey.Name };
-        AppVersion.SetItem(spec, "volumes", "data", "persistentVolumeClaim", source);
+        ContainerEdits.SetItem(spec, "volumes", "data", "persistentVolumeClaim", source);
         var pod = Store.NewObject("v1", "Pod", PodKey.Name);
         pod.Metadata()["annotations"] = set.At("spec", "template", "metadata", "annotations")!.DeepClone();
         pod["spec"] = spec;

@@ -2,7 +2,7 @@ using System.Text;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Engines;
+using ControlPlane.Databases.Engines;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
@@ -53,16 +53,15 @@ internal sealed class DatabaseImport(DatabaseSession database, CancellationToken
     {
         var isArchive = dump.Format != "sql";
         var plan = isArchive ? await PlanOfArchiveAsync(dump) : DumpPlan.Of(dump.Content, false, dump.IsGenerated());
-        await RunAsync("prepare", StreamOf(plan.Before()), plan.Locale, string.Join(' ', plan.Extensions));
-        if (isArchive) await RunAsync("load", dump.Content, dump.Format);
-        else
-        {
-            await StreamPipe.RunAsync(
-                script => plan.CopyAsync(dump.Content, script, stop), script => RunAsync("load", script, dump.Format));
-        }
-
+        var extensions = string.Join(' ', plan.Extensions);
+        await RunAsync("prepare", StreamOf(plan.Before()), plan.Locale, plan.CharacterType, extensions);
+        if (isArchive) await LoadAsync(dump.Content);
+        else await StreamPipe.RunAsync(script => plan.CopyAsync(dump.Content, script, stop), LoadAsync);
         await RunAsync("adjust", StreamOf(plan.After($"app_import_{_id}")));
         database.App.Terminal.Error.WriteLines(plan.Notes().Select(note => $"warning: {note}"));
+
+        Task LoadAsync(Stream input) => database.RunAsync("load", [_id, dump.Format], input, Stream.Null,
+            $"{Unchanged}. If the dump needs a superuser, set databases.postgres.superuser for the import", stop);
 
         static MemoryStream StreamOf(string sql) => new(Encoding.Latin1.GetBytes(sql));
     }
@@ -74,6 +73,8 @@ internal sealed class DatabaseImport(DatabaseSession database, CancellationToken
         using var schema = new MemoryStream();
         var advice = $"{Unchanged}. If a newer pg_dump wrote the file, convert it with its `pg_restore -f dump.sql`";
         await database.RunAsync("schema", [], archive, schema, advice, stop);
+        await using var again = File.OpenRead(dump.Content.Name);
+        await RunAsync("contents", again);
         schema.Position = 0;
         return DumpPlan.Of(schema, isArchive: true, isGenerated: true);
     }

@@ -10,11 +10,12 @@ using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Sessions;
-using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
+using ControlPlane.Databases.Engines;
+using ControlPlane.Databases.Objects;
+using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
@@ -35,6 +36,7 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
         ["size"] = row.TextOrNull("size"),
         ["connections"] = row.Number("connections") is { } count ? $"{count}" : "<unknown>",
         ["last backup"] = row.TextOrNull("lastBackup"),
+        ["archived until"] = row.TextOrNull("archivedUntil"),
     };
 
     public async Task<JsonArray> ReadAsync()
@@ -45,7 +47,7 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
             var document = set.ToDocument();
             var name = document.Text("metadata", "labels", AppLabels.Database);
             var engine = DatabaseEngine.All.FirstOrDefault(one => one.Name == name);
-            if (engine is null || set.Name != AppDatabase.NameOf(app.Store.Name, engine)) continue;
+            if (engine is null || set.Name != DatabaseObjects.NameOf(app.Store.Name, engine)) continue;
             rows.Add((JsonNode)await RowOfAsync(await DatabaseSession.OpenAsync(app, engine, stop), document));
         }
 
@@ -71,11 +73,10 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
         };
         var warnings = new List<string>();
         if (database.Members is { } members) warnings.AddRange(await AddMembersAsync(row, members));
-        else if (DatabaseFollower.ReplicaProblemOf(set) is { } problem) warnings.Add(problem);
+        else if (DatabaseTemplate.ReplicaProblemOf(set) is { } problem) warnings.Add(problem);
         else if (!isReady && pod is not null)
         {
-            var cause = ProcessFollower.FailureOf(pod, name) ?? ProcessFollower.WaitingReasonOf(pod, name);
-            warnings.Add($"{cause}; see `controlplane app logs {name}`");
+            warnings.Add($"{CauseOf(pod, name)}; see `controlplane app logs {name}`");
         }
 
         if (DatabaseTemplate.IsOutdated(set))
@@ -86,8 +87,38 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
         var lines = await MeasureAsync(database);
         if (long.TryParse(lines.ElementAtOrDefault(0), out var usedKib)) row["usedBytes"] = usedKib * 1024;
         if (long.TryParse(lines.ElementAtOrDefault(1), out var connections)) row["connections"] = connections;
-        row.SetTexts("warnings", [.. warnings, .. lines.Skip(2)]);
+        foreach (var line in lines.Skip(2))
+        {
+            if (line.Split('=') is ["archived-until", var text] && uint.TryParse(text, out var seconds))
+            {
+                row["archivedUntil"] = Timestamps.Format(DateTimeOffset.FromUnixTimeSeconds(seconds));
+            }
+            else if (line.Split('=') is ["standbys", var number] && int.TryParse(number, out var count))
+            {
+                AddStandbys(row, count, warnings);
+            }
+            else warnings.Add(line);
+        }
+
+        row.SetTexts("warnings", [.. warnings]);
         return row;
+    }
+
+    // The last exit of a container that runs again is not why it is unready.
+    private static string? CauseOf(Pod pod, string container)
+    {
+        var isRunning = pod.Status.ContainerStatuses.All(one => one.State.Running is not null);
+        var failure = isRunning ? null : ProcessFollower.FailureOf(pod, container);
+        return failure ?? ProcessFollower.WaitingReasonOf(pod, container);
+    }
+
+    // The primary knows of a lost standby long before that pod is unready.
+    private static void AddStandbys(JsonObject row, int count, List<string> warnings)
+    {
+        row["streamingStandbys"] = count;
+        if (count >= DatabaseMembers.Added.Count) return;
+        warnings.Add($"{count} of {DatabaseMembers.Added.Count} standbys stream from the primary");
+        if (row.Text("state") != "down") row["state"] = count == 0 ? "down" : "degraded";
     }
 
     /// <returns>The warnings.</returns>
@@ -110,9 +141,13 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
                 ["ready"] = isReady,
             });
             if (pod is null) warnings.Add($"member {member} has no pod; if that lasts, deploy again");
+            else if (isReady && DatabaseProblems.FaultOf(pod.Metadata) is { } fault)
+            {
+                warnings.Add($"member {member}: {fault}");
+            }
             else if (!isReady)
             {
-                var cause = ProcessFollower.FailureOf(pod, engine.Name) ?? ProcessFollower.WaitingReasonOf(pod, "");
+                var cause = CauseOf(pod, engine.Name);
                 warnings.Add($"member {member}: {cause?.TrimEnd('.')}. If its node or disk is lost for good, run: "
                     + objects.RebuildCommandOf(member));
             }
@@ -121,9 +156,9 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
         row["members"] = members;
         row["primary"] = primary is null ? null : DatabaseMembers.MemberOf(primary.Metadata);
         row["state"] = warnings.Count == 0 ? "ready" : "degraded";
-        if (primary is null) row["state"] = "down";
+        if (primary is null || DatabaseProblems.FaultOf(primary.Metadata) is not null) row["state"] = "down";
         else if (warnings.Count > 1) warnings.Add("writes wait until a standby is ready");
-        if (await new PatroniState(app.Store, objects, stop).FindRestoreAsync() is not null)
+        if (await DatabaseFollower.IsRestoringAsync(app.Store, objects, stop))
         {
             warnings.Add("a restore has suspended failovers; if its command was interrupted, run "
                 + "`controlplane app db restart postgres`");
@@ -151,7 +186,8 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
         return Encoding.UTF8.GetString(output.ToArray()).Split('\n', StringSplitOptions.RemoveEmptyEntries);
     }
 
-    private static async Task<T?> OrNullAsync<T>(Task<T> request) where T : class
+    /// <summary>Returns null for what is missing, or what the user may not read.</summary>
+    public static async Task<T?> OrNullAsync<T>(Task<T> request) where T : class
     {
         try
         {

@@ -1,19 +1,21 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
@@ -23,6 +25,8 @@ using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
 using ControlPlane.Cli.Follow;
 using ControlPlane.Client;
+using ControlPlane.Databases.Engines;
+using ControlPlane.Databases.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
@@ -30,6 +34,10 @@ namespace ControlPlane.Apps.Operations;
 /// <summary>A command's access to one database of an app, which need no longer be in <c>Appfile.yaml</c>.</summary>
 internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, string Claim)
 {
+    // Longer than the script waits for the leader.
+    private static readonly TimeSpan FlushTimeout = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan DisconnectTimeout = TimeSpan.FromSeconds(30);
+
     // Chosen once, so that all steps of an import run in one member.
     private string? _primary;
 
@@ -41,7 +49,8 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 
     private AppStore Store => App.Store;
 
-    private ResourceKey PodKey => Store.KeyOf(Pod.Resource, _primary ?? $"{AppDatabase.NameOf(Store.Name, Engine)}-0");
+    private ResourceKey PodKey =>
+        Store.KeyOf(Pod.Resource, _primary ?? $"{DatabaseObjects.NameOf(Store.Name, Engine)}-0");
 
     public static async Task<DatabaseSession> OpenAsync(AppSession app, DatabaseEngine engine, CancellationToken stop)
     {
@@ -65,11 +74,15 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
             keys.AddRange((await store.ListAsync(resource, stop)).Where(IsPart).Select(one => one.Key));
         }
 
+        var name = DatabaseObjects.NameOf(store.Name, engine);
+        var secrets = (await store.ListAsync(Secret.Resource, stop)).Where(one => IsPart(one) && one.Name != name);
+        keys.AddRange(secrets.Select(one => one.Key));
+        if (await DatabaseDriver.FindAsync(store, name, stop) is { } server) keys.Insert(0, server.ToKey());
         if (keys.Count == 0) throw Missing(store, engine);
         var held = await (await app.ReleaserAsync(stop)).LockAsync(stop);
-        foreach (var key in keys) await store.DeleteAsync(key, stop);
-        var members = new MemberObjects(store.Name, store.Namespace, Claim: "");
-        if (engine == DatabaseEngine.Postgres) await new PatroniState(store, members, stop).DeleteAsync();
+        await held.PauseDatabaseControllerAsync(stop);
+        await FlushBeforeDestroyAsync(app, held, keys, stop);
+        foreach (var key in keys) await DeletePartAsync(store, key, stop);
         await held.UnlockAsync(stop);
 
         // The next deploy needs the names.
@@ -77,10 +90,50 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
             async () => !(await store.ListAsync(PersistentVolumeClaim.Resource, stop)).Any(IsPart),
             ProcessFollower.PollInterval * 2, app.Timeout, TimeProvider.System, stop);
         app.Terminal.Out.WriteLine(isGone ? $"Destroyed {engine.Name} of {store.Name}"
-            : $"The claim is deleted once pod/{AppDatabase.NameOf(store.Name, engine)}-0 has stopped");
+            : $"The claim is deleted once pod/{name}-0 has stopped");
 
         bool IsPart(ResourceObject one) =>
             one.ToDocument().Text("metadata", "labels", AppLabels.Database) == engine.Name;
+    }
+
+    /// <summary>Adds the app's DatabaseServers, and removes the objects of one that only shares its name.</summary>
+    /// <param name="doomed">What the destruction of the app deletes.</param>
+    public static async Task SelectDatabasesAsync(AppSession app, List<ResourceKey> doomed, CancellationToken stop)
+    {
+        var store = app.Store;
+        foreach (var engine in DatabaseEngine.All)
+        {
+            var name = DatabaseObjects.NameOf(store.Name, engine);
+            var server = await DatabaseDriver.FindAsync(store, name, stop);
+            var hasRecord = doomed.Contains(store.KeyOf(ConfigMap.Resource, $"{name}.state"));
+            if (server is null ? !hasRecord : !DatabaseDriver.IsStandalone(server))
+            {
+                if (server is not null) doomed.Insert(0, server.ToKey());
+                continue;
+            }
+
+            var query = new ListQuery(store.Namespace, $"{AppLabels.Database}={engine.Name}");
+            foreach (var resource in doomed.Select(key => key.Resource).Distinct().ToList())
+            {
+                var parts = await store.Client.ListAsync(resource, query, stop);
+                doomed.RemoveAll(key => parts.Items.Any(part => part.Key == key));
+            }
+
+            app.Terminal.Error.WriteLine($"{name} stays, because a manifest has created it");
+        }
+    }
+
+    /// <summary>The controller deletes the DatabaseServer of an app for a role that may only read it.</summary>
+    public static async Task DeletePartAsync(AppStore store, ResourceKey key, CancellationToken stop)
+    {
+        try
+        {
+            await store.DeleteAsync(key, stop);
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403 && key.Resource == DatabaseServer.Resource)
+        {
+            if (DatabaseDriver.IsStandalone(await DatabaseDriver.FindAsync(store, key.Name, stop))) throw;
+        }
     }
 
     public async Task<int> ShellAsync(string[] arguments, CancellationToken stop)
@@ -123,25 +176,19 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     }
 
     /// <summary>Restarts the database, with the scripts of this release.</summary>
-    public async Task RestartAsync(CancellationToken stop)
+    public Task RestartAsync(CancellationToken stop) => RequestAsync(new() { Action = DatabaseAction.Restart }, stop);
+
+    /// <summary>Returns the settings of its DatabaseServer or its release, or else what its pod shows.</summary>
+    public async Task<DatabaseObjects> ObjectsAsync(CancellationToken stop)
     {
-        await WithLockAsync((context, held) => Members is null
-            ? new DatabaseRollout(context, held).RunAsync(Engine, Restarted, stop)
-            : RestartMembersAsync(new MemberGroup(context, held, Members, stop)), stop);
-
-        async Task RestartMembersAsync(MemberGroup group)
-        {
-            await new MemberRecovery(group).ResumeAsync(Restarted);
-            await group.RollOutAllAsync(Restarted);
-        }
-
-        JsonObject Restarted(JsonObject? set)
-        {
-            DatabaseTemplate.Update(set ?? throw Missing(Store, Engine), Engine);
-            var annotations = set.Object("spec", "template")!.Metadata().ObjectOrNew("annotations");
-            annotations[AppVersion.RestartAnnotation] = TimeProvider.System.GetUtcNow().UtcDateTime.ToString("O");
-            return set;
-        }
+        var bare = new DatabaseObjects(Store.Name, Store.Namespace, new DatabaseServerSpec { Engine = Engine.Name });
+        var server = await DatabaseDriver.FindAsync(Store, bare.Name, stop);
+        if (server is not null) return bare with { Spec = server.Spec };
+        var declared = (await Store.ReleasesAsync(stop)).Select(release => AppDatabase.Find(release.Version, Engine))
+            .LastOrDefault(one => one is { IsExternal: false });
+        if (declared is not null) return declared.Objects;
+        var image = DatabaseObjects.DeclaredImageOf((await SetOfAsync(Store, Engine, stop)).ToDocument());
+        return bare with { Spec = bare.Spec with { Version = bare.VersionOf(Claim) ?? 0, Image = image } };
     }
 
     /// <param name="confirm">Called before anything changes.</param>
@@ -157,7 +204,9 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
             throw new UserException($"{Engine.Name} has no replicas to copy from; use `controlplane app db restore`");
         }
 
-        await RecoverAsync(Members, recovery => recovery.RebuildAsync(member, discardsReplaced, confirm), stop);
+        await confirm();
+        await RequestAsync(
+            new() { Action = DatabaseAction.Rebuild, Member = member, Discard = discardsReplaced }, stop);
         App.Terminal.Out.WriteLine($"Rebuilt member {member}");
     }
 
@@ -171,7 +220,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     /// <summary>Waits until the database is ready, and restarts it first if its scripts are outdated.</summary>
     public async Task RequireCurrentScriptsAsync(CancellationToken stop)
     {
-        var key = Store.KeyOf(StatefulSet.Resource, AppDatabase.NameOf(Store.Name, Engine));
+        var key = Store.KeyOf(StatefulSet.Resource, DatabaseObjects.NameOf(Store.Name, Engine));
         var set = await Store.Client.GetAsync(key, stop);
         if (DatabaseTemplate.IsOutdated(set.ToDocument())) await RestartAsync(stop);
         await WaitAsync(null, stop);
@@ -184,16 +233,13 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         await WaitAsync(old.Uid, stop);
     }
 
-    /// <param name="step"><c>import</c> or <c>restore</c>.</param>
+    /// <param name="step"><c>import</c>, <c>restore</c> or <c>upgrade</c>.</param>
     public string UndoCommandOf(string step) =>
         $"controlplane app db undo {Engine.Name} {step} -a {Store.Name} -n {Store.Namespace}";
 
     /// <summary>Deletes the data from before the last restore.</summary>
-    public Task DiscardPreviousAsync(CancellationToken stop) => WithLockAsync(async (context, held) =>
-    {
-        await Store.DeleteAsync(Store.KeyOf(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(Claim)), stop);
-        if (Members is not null) await new ReplacedData(new MemberGroup(context, held, Members, stop)).DiscardAsync();
-    }, stop);
+    public Task DiscardPreviousAsync(CancellationToken stop) =>
+        RequestAsync(new() { Action = DatabaseAction.Discard }, stop);
 
     public Task BackUpAsync(CancellationToken stop) => BackUpAsync(Store, Engine, App.Terminal, stop);
 
@@ -218,14 +264,41 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     public async Task FlushArchiveAsync(CancellationToken stop)
     {
         if (!await TrySelectPodAsync(stop)) return;
-        try
+        App.Terminal.Out.WriteLine("archiving the newest commits");
+        await FlushAsync(stop);
+    }
+
+    /// <summary>
+    /// Disconnects the clients of the app's PostgreSQL, and archives their last commits. A failure of that only warns.
+    /// </summary>
+    /// <param name="doomed">What the caller deletes next. Nothing happens unless that includes PostgreSQL.</param>
+    public static async Task FlushBeforeDestroyAsync(
+        AppSession app, ReleaseLock held, List<ResourceKey> doomed, CancellationToken stop)
+    {
+        var store = app.Store;
+        var engine = DatabaseEngine.Postgres;
+        var key = store.KeyOf(StatefulSet.Resource, DatabaseObjects.NameOf(store.Name, engine));
+        if (!doomed.Contains(key) || await store.FindOwnAsync(key, stop) is not { } set) return;
+        var variables = DatabaseTemplate.ContainerOf(set.ToDocument(), engine).Items("env");
+        if (!variables.Any(variable => variable.Text("name") == DatabaseEngine.ArchiveVariable)) return;
+        var database = new DatabaseSession(app, engine, Claim: "");
+        if (!await database.TrySelectPodAsync(stop))
         {
-            App.Terminal.Out.WriteLine("archiving the newest commits");
-            await RunAsync("flush", [], Stream.Null, Stream.Null, "the archive may lack the newest commits", stop);
+            database.WarnOfUnarchived("it is down");
+            return;
         }
-        catch (Exception failure) when (failure is UserException or ApiException)
+
+        // Without the Service, no client reconnects. If the destroy is interrupted, a deploy creates it again.
+        var service = store.KeyOf(Service.Resource, key.Name);
+        if (doomed.Contains(service)) await store.DeleteAsync(service, stop);
+        var flushing = DisconnectAndFlushAsync();
+        await held.KeepDuringAsync(flushing, stop);
+        await flushing;
+
+        async Task DisconnectAndFlushAsync()
         {
-            App.Terminal.Error.WriteLine($"warning: {failure.Message}");
+            await database.RunOrWarnAsync("disconnect", "clients may still be connected", DisconnectTimeout, stop);
+            await database.FlushAsync(stop);
         }
     }
 
@@ -248,28 +321,70 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         var old = await Store.Client.FindAsync(PodKey, stop);
         var spec = RestoreSpecOf(Claim, backup ?? PreviousClaim.NameOf(Claim));
         spec["replace"] = true;
-        await (Members is null ? CopyAsync() : RecoverAsync(Members, one => one.RestoreAsync(CopyAsync), stop));
+        var request = new DatabaseRequest
+        {
+            Action = DatabaseAction.Restore,
+            Backup = spec.Text("backup"),
+            BackupNamespace = spec.TextOrNull("backupNamespace"),
+        };
+
+        // For a single instance, the VolumeRestore is the whole operation, and needs fewer permissions.
+        if (Members is not null) await RequestAsync(request, stop);
+        else await VolumeCopyFollower.CopyAsync(App.Cluster, VolumeRestore.Resource, spec, null, App.Terminal, stop);
+        await notice.PrintAfterAsync(UndoCommandOf("restore"), stop);
 
         // A pod without a node is not replaced.
         await WaitAsync(old?.As<Pod>().IsBound == true ? old.Uid : null, stop);
+        if (Engine == DatabaseEngine.Postgres) await VerifyRestoreAsync(stop);
         App.Terminal.Out.WriteLine($"Restored {Engine.Name}");
+    }
 
-        async Task CopyAsync()
+    private async Task VerifyRestoreAsync(CancellationToken stop)
+    {
+        try
         {
-            await VolumeCopyFollower.CopyAsync(App.Cluster, VolumeRestore.Resource, spec, null, App.Terminal, stop);
-            await notice.PrintAfterAsync(UndoCommandOf("restore"), stop);
+            var advice = $"the restored database app cannot be opened; run: {UndoCommandOf("restore")}";
+            await RunAsync("verify", [], Stream.Null, Stream.Null, advice, stop);
+        }
+        catch (UserException failure) when (OneOffPod.IsDenial(failure))
+        {
+            // The data is already replaced, and a second restore would delete the way back.
+            App.Terminal.Error.WriteLine("warning: the server has started, but checking that the database app opens "
+                + "needs the permission to create pods/exec");
         }
     }
 
-    private Task RecoverAsync(MemberObjects members, Func<MemberRecovery, Task> run, CancellationToken stop) =>
-        WithLockAsync((context, held) => run(new MemberRecovery(new MemberGroup(context, held, members, stop))), stop);
+    private Task FlushAsync(CancellationToken stop) =>
+        RunOrWarnAsync("flush", "see `controlplane get events`", FlushTimeout, stop);
 
-    private async Task WithLockAsync(Func<ReleaseContext, ReleaseLock, Task> run, CancellationToken stop)
+    private async Task RunOrWarnAsync(string step, string consequence, TimeSpan limit, CancellationToken stop)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        timeout.CancelAfter(limit);
+        try
+        {
+            await RunAsync(step, [], Stream.Null, Stream.Null, consequence, timeout.Token);
+        }
+        catch (Exception failure) when (failure is UserException or ApiException or OperationCanceledException)
+        {
+            stop.ThrowIfCancellationRequested();
+            WarnOfUnarchived(timeout.IsCancellationRequested ? "its pod does not respond" : failure.Message);
+        }
+    }
+
+    private void WarnOfUnarchived(string cause) =>
+        App.Terminal.Error.WriteLine($"warning: the archive may lack the newest commits of {Engine.Name}: {cause}");
+
+    private async Task RequestAsync(DatabaseRequest request, CancellationToken stop) =>
+        await RequestAsync(await ObjectsAsync(stop), request, stop);
+
+    /// <summary>Runs an operation under the app's lock, and returns when it has ended.</summary>
+    public async Task RequestAsync(DatabaseObjects database, DatabaseRequest request, CancellationToken stop)
     {
         var held = await (await App.ReleaserAsync(stop)).LockAsync(stop);
         try
         {
-            await run(await App.ContextAsync(stop), held);
+            await new DatabaseDriver(await App.ContextAsync(stop), held, stop).RunAsync(database, request);
         }
         catch (Exception failure) when (failure is UserException or ApiException or InputException)
         {
@@ -290,12 +405,11 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 
     private static async Task<ResourceObject> SetOfAsync(AppStore store, DatabaseEngine engine, CancellationToken stop)
     {
-        var key = store.KeyOf(StatefulSet.Resource, AppDatabase.NameOf(store.Name, engine));
+        var key = store.KeyOf(StatefulSet.Resource, DatabaseObjects.NameOf(store.Name, engine));
         return await store.FindOwnAsync(key, stop) ?? throw Missing(store, engine);
     }
 
-    private static string ClaimOf(ResourceObject set) => set.ToDocument().Items("spec", "template", "spec", "volumes")
-        .FirstOrDefault(one => one.Text("name") == "data").Text("persistentVolumeClaim", "claimName");
+    private static string ClaimOf(ResourceObject set) => DatabaseTemplate.ClaimOf(set.ToDocument());
 
     private static UserException Missing(AppStore store, DatabaseEngine engine) =>
         new($"the app \"{store.Name}\" has no {engine.Name} in the namespace \"{store.Namespace}\"; add "
@@ -306,7 +420,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 
     public async Task WaitAsync(string? replacedUid, CancellationToken stop)
     {
-        var follower = new DatabaseFollower(await App.ContextAsync(stop), Engine, _ => Task.CompletedTask);
+        var follower = new DatabaseFollower(await App.ContextAsync(stop), Engine);
         if (Members is null) await follower.WaitAsync(stop, replacedUid);
         else _primary = (await follower.WaitForPrimaryAsync(stop)).Metadata.Name;
     }

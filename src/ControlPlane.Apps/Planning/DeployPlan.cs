@@ -1,3 +1,5 @@
+using ControlPlane.Apps.Recipes;
+
 namespace ControlPlane.Apps.Planning;
 
 /// <summary>Where an app's image comes from, and what runs in it.</summary>
@@ -20,6 +22,12 @@ internal sealed record LayerPlan(
 {
     /// <summary>Whether the project's files have chosen the base image, and not the user.</summary>
     public bool IsDetected { get; init; }
+
+    /// <summary>The directories that the recipe's own <c>web</c> command serves, if that is used.</summary>
+    public IReadOnlyList<string> ServedPrefixes { get; init; } = [];
+
+    /// <summary>Can replace <see cref="BuildScript"/>, or is null.</summary>
+    public DependencyStep? Dependencies { get; init; }
 
     /// <summary>The lowest version of the runtime that the project accepts, or null.</summary>
     public Version? MinimumVersion { get; init; }

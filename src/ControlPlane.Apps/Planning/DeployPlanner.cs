@@ -22,20 +22,12 @@ internal sealed partial class DeployPlanner(
     private const string MethodFlag = AppVersion.FlagAnnotationPrefix + "method";
     private const string ByDockerfile = "dockerfile", ByImage = "image", WithoutRecipe = "none";
 
-    // Releases of 0.3 do not record whether their base image was given. These were its defaults.
-    private static readonly string[] DefaultImagesOfV03 =
-    [
-        "golang:1", "mcr.microsoft.com/dotnet/sdk:10.0", "python:3-slim", "node:lts-slim", "ruby:slim", "php:cli",
-        "busybox",
-    ];
-
     /// <summary>The flags of the app's last deploy. Empty for a new app.</summary>
     public IReadOnlyDictionary<string, string> Stored { get; init; } = new Dictionary<string, string>();
 
     public string Namespace { get; init; } = "default";
 
-    /// <summary>Whether the app predates builds. It then gets one only on request.</summary>
-    public bool IsAdopted { get; init; }
+    public AppDefaults Defaults => project.Defaults;
 
     private string? CustomBuild => settings.Build.Command;
 
@@ -49,6 +41,7 @@ internal sealed partial class DeployPlanner(
     public DeployPlan Plan()
     {
         if (request.Image is { } image) return PlanImage(image);
+        project.Commands = string.Join('\n', processes.Values);
         var declared = DeclaredBase();
         if (settings.Build.Dockerfile is { } chosen)
         {
@@ -65,12 +58,56 @@ internal sealed partial class DeployPlanner(
 
         var given = declared ?? (WasBaseGiven() ? StoredBase() : null);
         var stack = MainCommand is { } command ? StackFor(command, given is not null) : StackWithWeb();
+        if (MayBuildJvm(given is not null) && !YieldsJvmTo(stack) && AppStack.Jvm.Detect(project) is { } jvm)
+        {
+            if (dockerfile is not null && !Stored.ContainsKey(FromFlag)) return PlanDockerfile(dockerfile);
+            return PlanLayer(AppStack.Jvm, jvm, given ?? jvm.BaseImage, isGiven: given is not null);
+        }
+
+        if (given is null && IsInOtherLanguage(stack))
+        {
+            if (dockerfile is not null && !Stored.ContainsKey(FromFlag)) return PlanDockerfile(dockerfile);
+            stack = null;
+        }
+
         var recipe = stack?.Detect(project);
         var interpreterImage = AppStack.ImageOf(AppStack.ProgramOf(MainCommand ?? ""));
         var from = given ?? recipe?.BaseImage ?? interpreterImage ?? StoredBase();
         var canStart = MainCommand is not null || recipe is not null;
         if (canStart && from is not null) return PlanLayer(stack, recipe, from, isGiven: given is not null);
         return dockerfile is not null ? PlanDockerfile(dockerfile) : throw Unplannable();
+    }
+
+    private bool MayBuildJvm(bool isBaseGiven)
+    {
+        if (!Defaults.BuildsJvm || (CustomBuild is not null && MainCommand is null)) return false;
+        if (!isBaseGiven || MainCommand is null) return true;
+
+        // A given image is often a JRE, for a jar that is already built.
+        var wantsRecipe = settings.RequestsBuild && CustomBuild is null;
+        return wantsRecipe || Stored.GetValueOrDefault(MethodFlag) == AppStack.Jvm.Name;
+    }
+
+    // A JVM project may have a package.json for its assets, or a Gemfile for its docs.
+    private bool YieldsJvmTo(AppStack? other)
+    {
+        var method = Stored.GetValueOrDefault(MethodFlag);
+        if (other is not null && method == other.Name) return true;
+        var program = AppStack.ProgramOf(MainCommand ?? "");
+        if (other?.Programs.Contains(program) == true || AppStack.ImageOf(program) is not null) return true;
+        if (other is null || other == AppStack.Node || other == AppStack.Static) return false;
+        if (method == AppStack.Jvm.Name || AppStack.Jvm.Programs.Contains(program)) return false;
+        return other.Detect(project)?.WebCommand is not null;
+    }
+
+    // Such a project often has a package.json for its assets.
+    private bool IsInOtherLanguage(AppStack? stack)
+    {
+        if (!Defaults.PrefersOtherLanguages || CustomBuild is not null) return false;
+        if (stack is not null && stack != AppStack.Node) return false;
+        if (Stored.GetValueOrDefault(MethodFlag) == AppStack.Node.Name) return false;
+        var startsNode = AppStack.Node.Programs.Contains(AppStack.ProgramOf(MainCommand ?? ""));
+        return !startsNode && ProjectFiles.FindAboveNode(project) is not null;
     }
 
     private ImagePlan PlanImage(string image)
@@ -112,6 +149,11 @@ internal sealed partial class DeployPlanner(
         flags[IsFromDetectedFlag] = isGiven ? "false" : "true";
         var web = MainCommand is null ? recipe!.WebCommand : null;
         var script = CustomBuild ?? recipe?.ScriptOf(usesWebCommand: web is not null) ?? "";
+        if (stack == AppStack.Jvm && script.Length > 0)
+        {
+            script = JvmScripts.WithLauncher(script);
+            flags[AppVersion.JvmFlag] = "true";
+        }
 
         // The version is the base image's, which a recipe does not choose if one is given.
         List<string> used = [.. recipe?.Files ?? []];
@@ -129,16 +171,34 @@ internal sealed partial class DeployPlanner(
         }
 
         // An app that already runs with such a problem must still be able to deploy.
-        if (problems.Count > 0 && !project.HasDefaultsOfV04) throw new InputException(problems[0]);
+        if (problems.Count > 0 && Defaults.RejectsProjectProblems) throw new InputException(problems[0]);
+        if (web is not null && recipe!.WebWarning is { } tolerated) problems.Add(tolerated);
+        if (stack is not null && recipe is not null) problems.AddRange(WarningsOf(stack, recipe, isGiven));
         return new(web is null ? processes : WithWeb(web), flags, from, script)
         {
             Defaults = recipe?.Defaults ?? [],
             Variables = CustomBuild is null ? recipe?.Variables ?? [] : [],
             Report = report,
-            Warnings = [.. problems, .. IgnoredFiles(used, hasRecipe: recipe is not null)],
+            Warnings = [.. problems, .. project.Warnings, .. IgnoredFiles(used, hasRecipe: recipe is not null)],
+            Dependencies = CustomBuild is null ? recipe?.Dependencies : null,
             IsDetected = !isGiven,
+            ServedPrefixes = web is null ? [] : recipe!.ServedPrefixes,
             MinimumVersion = recipe?.Version.Minimum,
         };
+    }
+
+    private List<string> WarningsOf(AppStack stack, BuildRecipe recipe, bool isBaseGiven)
+    {
+        var warnings = new List<string>();
+        if (stack == AppStack.Node && processes.TryGetValue(Procfile.Web, out var web))
+        {
+            warnings.AddRange(ProcessWarnings.OfDevelopmentServer(project, web));
+        }
+
+        if (CustomBuild is not null) return warnings;
+        warnings.AddRange(recipe.Warnings);
+        if (!isBaseGiven) warnings.AddRange(ProcessWarnings.OfMissingPrograms(stack, processes));
+        return warnings;
     }
 
     private string? WorkspaceProblem(AppStack? stack)
@@ -173,7 +233,7 @@ internal sealed partial class DeployPlanner(
     private AppStack? StackFor(string command, bool isBaseGiven)
     {
         var wantsBuild = settings.RequestsBuild;
-        if (IsAdopted && !wantsBuild) return null;
+        if (!Defaults.DetectsBuild && !wantsBuild) return null;
         var present = AppStack.All.Where(stack => stack != AppStack.Static && stack.Detect(project) is not null);
 
         // A base image that the user has chosen has the tools of the last build, and maybe no others.
@@ -214,7 +274,8 @@ internal sealed partial class DeployPlanner(
     private bool WasBaseGiven()
     {
         if (Stored.GetValueOrDefault(IsFromDetectedFlag) is { } isDetected) return isDetected == "false";
-        return IsAdopted || CustomBuild is not null || !DefaultImagesOfV03.Contains(Stored.GetValueOrDefault(FromFlag));
+        if (!Defaults.DetectsBuild || CustomBuild is not null) return true;
+        return !DefaultsMarkers.LooksDetected(Stored.GetValueOrDefault(FromFlag));
     }
 
     // Anyone who can edit the app controls this value, so it must not select a local file or the image of another
@@ -235,7 +296,7 @@ internal sealed partial class DeployPlanner(
     {
         var flags = new Dictionary<string, string> { [MethodFlag] = method };
         if ((request.Port ?? Stored.GetValueOrDefault(PortFlag)) is { } port) flags[PortFlag] = port;
-        if (!DeployFlags.HasDefaultsOfV04(Stored)) flags[DeployFlags.Defaults] = DeployFlags.CurrentDefaults;
+        DefaultsMarkers.SetFlag(flags, Defaults);
         if (request.Push is { } push) flags[DeployFlags.Commit] = push.Commit;
         return flags;
     }

@@ -24,6 +24,8 @@ internal sealed record DeployRequest(string Directory)
 
     public TimeSpan Timeout { get; init; } = TimeSpan.FromMinutes(5);
 
+    public bool Rebuilds { get; init; }
+
     public bool IsDryRun { get; init; }
 
     /// <summary>How a dry run prints the objects: <c>yaml</c> or <c>json</c>.</summary>
@@ -31,6 +33,9 @@ internal sealed record DeployRequest(string Directory)
 
     /// <summary>Whether the directory has only files that Git tracks, whatever its <c>.gitignore</c> says.</summary>
     public bool IsCommit { get; init; }
+
+    /// <summary>Whether to leave out virtual environments, fetched results and all that Git ignores.</summary>
+    public bool OmitsGenerated { get; init; }
 
     /// <summary>Null unless <c>git push</c> has started the deploy.</summary>
     public GitPush? Push { get; init; }

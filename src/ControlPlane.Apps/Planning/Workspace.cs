@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
 using ControlPlane.Apps.Recipes;
 using ControlPlane.Images;
 
@@ -8,7 +9,7 @@ namespace ControlPlane.Apps.Planning;
 /// <param name="Member">The directory's path from the workspace's root.</param>
 /// <param name="LockFile">The root's, or null.</param>
 /// <param name="Sibling">Another member on which this one depends, or null.</param>
-internal sealed partial record Workspace(string Member, string? LockFile, string? Sibling)
+internal sealed record Workspace(string Member, string? LockFile, string? Sibling)
 {
     // How many directories "**" spans.
     private const int DepthMax = 3;
@@ -35,24 +36,30 @@ internal sealed partial record Workspace(string Member, string? LockFile, string
 
     private static Workspace? OfUv(Project root, string member, Project own)
     {
-        var globs = root.Find("pyproject.toml", @"^\[tool\.uv\.workspace\][\s\S]*?^members *= *\[([^\]]*)");
-        if (!ItemsOf(globs).Any(glob => Matches(glob, member))) return null;
-        var sibling = own.Find("pyproject.toml", @"^([\w.-]+) *= *\{ *workspace *= *true");
+        var workspace = root.ReadIfValid("pyproject.toml").At("tool", "uv", "workspace");
+        bool IsListed(string list) => workspace.Texts(list).Exists(glob => Matches(glob, member));
+        if (!IsListed("members") || IsListed("exclude")) return null;
+
+        // A package has one source, or a list of them with markers.
+        var sources = own.ReadIfValid("pyproject.toml").Object("tool", "uv", "sources") ?? [];
+        var sibling = sources.FirstOrDefault(source => source.Value.Flag("workspace") == true
+            || source.Value.Items().Any(choice => choice.Flag("workspace") == true)).Key;
         return new(member, root.Existing("uv.lock").FirstOrDefault(), sibling);
     }
 
     private static Workspace? OfNode(string directory, string member, Project own)
     {
         var root = Open(directory);
-        var globs = ItemsOf(root.Find("pnpm-workspace.yaml", @"^packages:(.*(?:\n(?:[ \t#-].*|\r?))*)")
-            ?? root.Find("package.json", "\"workspaces\"\\s*:\\s*(?:\\{[^}]*?\"packages\"\\s*:\\s*)?\\[([^\\]]*)"));
+        var workspaces = root.ReadIfValid("package.json").At("workspaces");
+        var listed = root.ReadIfValid("pnpm-workspace.yaml").At("packages") ?? workspaces.At("packages") ?? workspaces;
+        var globs = listed.Texts();
         if (globs.FindLast(glob => Matches(glob.TrimStart('!'), member)) is null or ['!', ..]) return null;
 
         // With a lock file of its own, the member states where each package comes from.
         if (own.Existing(NodeLocks).Count > 0) return null;
         var package = own.ReadJson("package.json");
         var sibling = globs.SelectMany(glob => Expand(directory, glob.Split('/'), DepthMax))
-            .Select(other => Open(other).Find("package.json", "\"name\"\\s*:\\s*\"([^\"]+)"))
+            .Select(other => Open(other).ReadIfValid("package.json").TextOrNull("name"))
             .FirstOrDefault(name => name is not null && NodeServer.DependsOn(package, name));
         return new(member, root.Existing(NodeLocks).FirstOrDefault(), sibling);
     }
@@ -73,17 +80,10 @@ internal sealed partial record Workspace(string Member, string? LockFile, string
         return Expand(directory, rest, depth).Concat(children.SelectMany(child => Expand(child, parts, depth - 1)));
     }
 
-    // The items of a list in JSON, TOML or YAML.
-    private static List<string> ItemsOf(string? list) =>
-        [.. Item().Matches(list ?? "").Select(item => item.Groups["glob"].Value).Where(glob => glob.Length > 0)];
-
     private static Project Open(string directory)
     {
         string[] names =
             [.. NodeLocks, "package.json", "pnpm-workspace.yaml", "pyproject.toml", "uv.lock", "requirements.txt"];
         return new(directory, [.. names.Where(name => File.Exists(Path.Combine(directory, name)))]);
     }
-
-    [GeneratedRegex("""#.*|["'](?<glob>[^"']+)["']|(?<glob>[\w.][^\s,\]]*)""")]
-    private static partial Regex Item();
 }

@@ -16,6 +16,9 @@ internal sealed record AppStack(string Name, Func<Project, BuildRecipe?> Detect,
 
     public static AppStack Node { get; } = new("node", NodeRecipe.Detect, "node", "npm", "npx", "pnpm", "yarn");
 
+    /// <summary>Not in <see cref="All"/>: it yields to a Dockerfile, a given base image and an app's method.</summary>
+    public static AppStack Jvm { get; } = new("jvm", JvmRecipe.Detect, "java", "mvn", "mvnw", "gradlew");
+
     public static AppStack Static { get; } = new("static", StaticRecipe.Detect);
 
     /// <summary>In the order of precedence. Projects in other languages often have a package.json for assets.</summary>

@@ -21,11 +21,20 @@ internal sealed record BuildRecipe(string Title, string BaseImage, string Comman
     /// <summary>The project files that the recipe honors, apart from that of <see cref="Version"/>.</summary>
     public IReadOnlyList<string> Files { get; init; } = [];
 
+    /// <summary>Null unless the whole build only installs third-party packages.</summary>
+    public DependencyStep? Dependencies { get; init; }
+
     /// <summary>What has chosen the tag of <see cref="BaseImage"/>.</summary>
     public RuntimeVersion Version { get; init; } = new(null, null);
 
+    /// <summary>What may be wrong with <see cref="Command"/>, each with the remedy.</summary>
+    public IReadOnlyList<string> Warnings { get; init; } = [];
+
     /// <summary>Why <see cref="WebCommand"/> is unfit for production, with the remedy, or null.</summary>
     public string? WebProblem { get; init; }
+
+    /// <summary>Like <see cref="WebProblem"/>, for a problem that the app's defaults tolerate.</summary>
+    public string? WebWarning { get; init; }
 
     /// <summary>The usual command of <c>web</c>, if the project has one. It relies on the recipe's build.</summary>
     public string? WebCommand { get; init; }
@@ -57,3 +66,6 @@ internal sealed record BuildRecipe(string Title, string BaseImage, string Comman
         return isPlain ? word : $"'{word.Replace("'", @"'\''")}'";
     }
 }
+
+/// <summary>A build whose result depends only on the base image and on these top-level files.</summary>
+internal sealed record DependencyStep(IReadOnlyList<string> Files, string Script);

@@ -51,6 +51,7 @@ internal static class DjangoRecipe
         {
             Title = python.Title.Replace("Python", "Django"),
             Command = $"{python.Command}\n{CollectStatic}",
+            Dependencies = null,
             Files = [.. python.Files, "manage.py"],
             WebCommand = settings is null ? null : $"{Start}{threads} controlplane_wsgi:application",
             WebSetup = $"settings={settings}\n{Server}",

@@ -1,9 +1,10 @@
+using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Apps.Recipes;
 
 /// <summary>Publishes the root's .NET project, or the only web project of a solution, into <c>/app/out</c>.</summary>
-internal static class DotNetRecipe
+internal static partial class DotNetRecipe
 {
     public static bool IsProject(string path) => Path.GetExtension(path) is ".csproj" or ".fsproj";
 
@@ -22,6 +23,25 @@ internal static class DotNetRecipe
         var locks = project.Sources.Where(path => Path.GetFileName(path) == "packages.lock.json").ToList();
         if (locks.Count > 0) command += " -p:RestoreLockedMode=true";
 
+        // Heroku publishes each project into its own bin/publish.
+        var published = $"{chosen[..^Path.GetFileName(chosen).Length]}bin/publish";
+        var isOccupied = project.Sources.Any(path => $"{path}/".StartsWith($"{published}/", StringComparison.Ordinal));
+        var named = PublishedPath().Matches(project.Commands);
+        bool IsLinked(Match path) => !isOccupied && path.Groups["directory"].Value == published;
+        if (named.Any(IsLinked))
+        {
+            var bin = BuildRecipe.Quote($"./{published[..^"/publish".Length]}");
+            command += $"\nmkdir -p {bin}; [ -e {bin}/publish ] || ln -s /app/out {bin}/publish";
+        }
+
+        var warnings = named.Where(path => !IsLinked(path) || path.Value.EndsWith("/efbundle"))
+            .Select(path => $"the build does not write {path.Value}: it publishes only {chosen}, into out; change "
+                + "the command, or set build.command").Distinct().ToList();
+        if (project.Read(chosen).Contains("Command=\"dotnet ef "))
+        {
+            warnings.Add($"{chosen} runs dotnet ef, which the build lacks; add `dotnet tool restore` in build.command");
+        }
+
         // The working directory is the content root, with wwwroot and appsettings.json.
         var assembly = project.Find(chosen, "<AssemblyName>([^<$]+)<") ?? Path.GetFileNameWithoutExtension(chosen);
         var start = "cd out && ASPNETCORE_URLS=http://0.0.0.0:$PORT ASPNETCORE_FORWARDEDHEADERS_ENABLED=true "
@@ -31,6 +51,7 @@ internal static class DotNetRecipe
         {
             Files = [chosen, .. locks],
             Version = new(tag, versionFile),
+            Warnings = warnings,
             WebCommand = isWeb ? start : null,
 
             // global.json may choose an SDK whose image lacks the project's older runtime.
@@ -69,4 +90,7 @@ internal static class DotNetRecipe
 
         return ("10.0", null);
     }
+
+    [GeneratedRegex(@"(?<![\w./-])(\./|/app/|/)?(?<directory>([\w.-]+/)*bin/publish)\b(/[\w.-]+)?")]
+    private static partial Regex PublishedPath();
 }

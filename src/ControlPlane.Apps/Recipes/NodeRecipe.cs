@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Apps.Settings;
 
 namespace ControlPlane.Apps.Recipes;
 
@@ -9,6 +10,9 @@ namespace ControlPlane.Apps.Recipes;
 /// </summary>
 internal static class NodeRecipe
 {
+    /// <summary>The link in <c>/app</c> to the directory of a built site.</summary>
+    public const string SiteLink = ".local/site";
+
     private const string Prepare = """
         export npm_config_audit=false npm_config_fund=false npm_config_update_notifier=false
         rm -rf node_modules "$HOME"/node_modules-*.tar
@@ -24,10 +28,10 @@ internal static class NodeRecipe
           echo 'The build wrote no index.html to dist, build, out, _site or public; add a start script'; exit 1
         fi
         {InstallTool} sirv-cli@3
-        ln -s "/app/$site" .local/site
+        ln -s "/app/$site" {SiteLink}
         """;
 
-    private const string ServeSite = "sirv .local/site/ --host 0.0.0.0 --port $PORT --single --etag --quiet";
+    private const string ServeSite = $"sirv {SiteLink}/ --host 0.0.0.0 --port $PORT --single --etag --quiet";
 
     // In the order of precedence, unless package.json names its package manager.
     private static readonly (string Tool, string File)[] LockFiles =
@@ -58,28 +62,23 @@ internal static class NodeRecipe
 
         steps.Add(manager.Install);
         if (build is not null) steps.Add($"{manager.Name} run {build}");
-        var start = HasScript("start") ? $"{manager.Name} start" : MainOf(project, package);
-        var development = NodeServer.FindDevelopmentServer(package, out var isAlone);
-        var isReplaceable = start is null || (development is not null && isAlone);
-        if (isReplaceable && build is not null && !project.HasDefaultsOfV04)
-        {
-            start = NodeServer.OfBuild(package);
-            development = null;
-        }
+        var (start, problem) = StartOf(project, package, manager, project.Defaults, hasBuild: build is not null);
+        var newest = StartOf(project, package, manager, DefaultsTable.Newest, hasBuild: build is not null);
+        var advice = start == newest.Command ? null
+            : $"a new app would run {newest.Command ?? "the built site"} instead; set defaults in {Appfile.FileName}";
 
         // Astro writes a file for each page, so an unknown path is a 404.
-        var hasPages = NodeServer.DependsOn(package, "astro") && !project.HasDefaultsOfV04;
+        var hasPages = NodeServer.DependsOn(package, "astro") && project.Defaults.ServesBuildOutput;
         var serveSite = hasPages ? ServeSite.Replace(" --single", "") : ServeSite;
-        var image = $"node:{version.Tag ?? "lts"}{project.ImageVariant}";
+        var image = $"node:{version.Tag ?? "lts"}{project.Defaults.ImageVariant}";
         var isSite = start is null && build is not null;
         return new($"Node.js with {manager.Name}", image, string.Join('\n', steps))
         {
             Files = manager.LockFile is null ? ["package.json"] : ["package.json", manager.LockFile],
             Version = version,
             WebCommand = isSite ? serveSite : start,
-            WebProblem = development is null ? null
-                : $"the start script \"{Excerpt.Of(development, 80)}\" runs a development server; name the command "
-                    + "for production in a Procfile, or remove that script to serve what the build script writes",
+            WebProblem = problem,
+            WebWarning = problem is null ? newest.Problem ?? advice : null,
             WebSetup = isSite ? SiteServer : "",
             ServedPrefixes = isSite ? ["public/", "static/", "dist/", "build/", "out/", "_site/"] : [],
             Defaults = ["NODE_ENV=production"],
@@ -87,6 +86,36 @@ internal static class NodeRecipe
             // With Plug'n'Play, Yarn 2 and later load packages from their cache, which must therefore be in /app.
             Variables = manager.Package?.StartsWith("@yarnpkg") == true ? ["YARN_ENABLE_GLOBAL_CACHE=false"] : [],
         };
+    }
+
+    // Without a command, web serves the files that the build writes.
+    private static (string? Command, string? Problem) StartOf(
+        Project project, JsonNode? package, PackageManager manager, AppDefaults defaults, bool hasBuild)
+    {
+        var script = package.TextOrNull("scripts", "start");
+
+        // NestJS's start script compiles the project each time.
+        var hasCompiledStart = script?.Contains("nest start") == true && package.Text("scripts", "start:prod") != "";
+        if (hasCompiledStart && hasBuild && defaults.RecognizesNodePrograms)
+        {
+            return ($"{manager.Name} run start:prod", null);
+        }
+
+        var start = script is null ? MainOf(project, package) : $"{manager.Name} start";
+        var development = NodeServer.FindDevelopmentServer(package, defaults.RecognizesNodePrograms, out var isAlone);
+        var isReplaceable = start is null || (development is not null && isAlone);
+        if (!isReplaceable || !hasBuild || !defaults.ServesBuildOutput)
+        {
+            if (development is null) return (start, null);
+            return (start, $"the start script \"{Excerpt.Of(development, 80)}\" runs a development server; name the "
+                + "command for production in a Procfile, or remove that script to serve what the build script writes");
+        }
+
+        if (NodeServer.OfBuild(package) is { } server) return (server, null);
+        var framework = defaults.RecognizesNodePrograms ? NodeServer.FindServerFramework(package) : null;
+        if (framework is null) return (null, null);
+        return (null, $"a project with {framework} needs a server, and no command for it was detected; use the "
+            + "framework's adapter for Node.js, or name the command in a Procfile");
     }
 
     private static string? MainOf(Project project, JsonNode? package)
@@ -113,7 +142,7 @@ internal static class NodeRecipe
 
     private static PackageManager Pnpm(Project project, string? lockFile, string? version)
     {
-        version ??= project.Find("pnpm-lock.yaml", "^lockfileVersion: *['\"]?([0-9]+)") switch
+        version ??= project.ReadYamlScalar("pnpm-lock.yaml", "lockfileVersion")?.Split('.')[0] switch
         {
             "5" => "7",
             "6" => "8",

@@ -7,6 +7,8 @@ namespace ControlPlane.Apps.Recipes;
 /// <summary>Tells a framework's development server from the way to run it in production.</summary>
 internal static partial class NodeServer
 {
+    private const int ScriptDepthMax = 8;
+
     // The frameworks whose build writes a server, by a package that shows it.
     private static readonly (string Package, string Command)[] Servers =
     [
@@ -16,14 +18,43 @@ internal static partial class NodeServer
         ("@sveltejs/adapter-node", "node build"),
     ];
 
+    private static readonly string[] ServerFrameworks =
+    [
+        "@sveltejs/kit", "@astrojs/vercel", "@astrojs/netlify", "@astrojs/cloudflare", "@angular/ssr", "@nestjs/core",
+        "@remix-run/serve", "@remix-run/cloudflare", "@react-router/serve", "@solidjs/start", "@tanstack/react-start",
+    ];
+
     /// <summary>Returns the <c>start</c> script if it runs a development server, and otherwise null.</summary>
     /// <param name="isAlone">Whether the script starts nothing else, so that the build's result can replace it.</param>
-    public static string? FindDevelopmentServer(JsonNode? package, out bool isAlone)
+    /// <param name="inAnySpelling">If false, only a program's bare name counts, at most one script away.</param>
+    public static string? FindDevelopmentServer(JsonNode? package, bool inAnySpelling, out bool isAlone)
     {
-        var script = OtherScript().Replace(package.Text("scripts", "start"),
-            call => package.TextOrNull("scripts", call.Groups[1].Value) ?? call.Value);
+        var script = ExpandScripts(package, package.Text("scripts", "start"), inAnySpelling ? ScriptDepthMax : 1);
         isAlone = !SeveralPrograms().IsMatch(script);
-        return DevelopmentServer().IsMatch(script) ? script : null;
+        if (!inAnySpelling) return DevelopmentServer().IsMatch(script) ? script : null;
+        var words = script.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries).Select(ProgramOf);
+        var plain = string.Join(' ', words);
+        return DevelopmentServer().IsMatch(plain) || OtherSpelling().IsMatch(plain) ? script : null;
+    }
+
+    /// <summary>Returns a dependency that shows that the built files are not the whole app, or null.</summary>
+    public static string? FindServerFramework(JsonNode? package) => DependsOn(package, "@sveltejs/adapter-static")
+        ? null
+        : Array.Find(ServerFrameworks, name => DependsOn(package, name));
+
+    /// <summary>Replaces calls such as <c>npm run dev</c> with their scripts, also within those.</summary>
+    public static string ExpandScripts(JsonNode? package, string command, int depthMax = ScriptDepthMax)
+    {
+        // Each script is expanded once, which ends a cycle and bounds the length.
+        var seen = new HashSet<string>();
+        for (var depth = 0; depth < depthMax; depth++) command = OtherScript().Replace(command, Expand);
+        return command;
+
+        string Expand(Match call)
+        {
+            var name = call.Groups[1].Value;
+            return seen.Add(name) ? package.TextOrNull("scripts", name) ?? call.Value : call.Value;
+        }
     }
 
     /// <summary>Returns the command that runs the build's server, or null if the build writes only files.</summary>
@@ -32,6 +63,24 @@ internal static partial class NodeServer
 
     public static bool DependsOn(JsonNode? package, string name) =>
         (package.At("dependencies", name) ?? package.At("devDependencies", name)) is not null;
+
+    // A file of the project, such as server/next.js, keeps its path.
+    private static string ProgramOf(string word) => PackagedProgram().Replace(word, "${quote}${name}");
+
+    [GeneratedRegex("""
+        ^(?<quote>["']?)(
+          \S*node_modules/(\S*/)?(?<name>[\w-]+)(\.[cm]?js)? | (@11ty/)?(?<name>[\w/@-]+?)(@[\w.^~-]+)?(?=["';]|$)
+        )
+        """, RegexOptions.IgnorePatternWhitespace)]
+    private static partial Regex PackagedProgram();
+
+    [GeneratedRegex("""
+        (^|[\s"';&])(
+          eleventy\ [^;&|]*--serve | (ng|@angular/cli|ember|webpack(-cli)?|hexo)\ (s|serve|server|dev)
+          | (rsbuild|rspack|vinxi|vuepress|quasar|svelte-kit)\ (dev|serve) | remix\ vite:dev
+        )($|[\s"';&])
+        """, RegexOptions.IgnorePatternWhitespace)]
+    private static partial Regex OtherSpelling();
 
     [GeneratedRegex(@"\b(?:npm|pnpm|yarn)(?: run | |:)([\w:-]+)")]
     private static partial Regex OtherScript();

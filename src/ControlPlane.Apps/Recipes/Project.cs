@@ -1,6 +1,10 @@
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Client.Yaml;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Recipes;
@@ -10,15 +14,17 @@ namespace ControlPlane.Apps.Recipes;
 internal sealed class Project(string directory, IReadOnlyList<string> paths)
 {
     // Enough for any manifest. Of a lock file, only the header is needed.
-    private const int ReadMaxChars = 1 << 20;
+    public const int ReadMaxChars = 1 << 20;
 
     private readonly HashSet<string> _paths = [.. paths];
 
-    /// <summary>Whether 0.4 or earlier first deployed the app. Recipes then keep the choices of that release.</summary>
-    public bool HasDefaultsOfV04 { get; init; }
+    public AppDefaults Defaults { get; init; } = DefaultsTable.Newest;
 
-    /// <summary>The suffix of the official image's tag. Only the full images have a compiler and libraries.</summary>
-    public string ImageVariant => HasDefaultsOfV04 ? "-slim" : "";
+    /// <summary>The commands of the processes, one on each line. They show what the build must write.</summary>
+    public string Commands { get; set; } = "";
+
+    /// <summary>One for each file that <see cref="ReadIfValid"/> has ignored.</summary>
+    public SortedSet<string> Warnings { get; } = new(StringComparer.Ordinal);
 
     /// <summary>All paths except those of installed dependencies and hidden directories.</summary>
     public IEnumerable<string> Sources => paths.Where(path =>
@@ -46,7 +52,9 @@ internal sealed class Project(string directory, IReadOnlyList<string> paths)
         return new string(buffer, 0, reader.ReadBlock(buffer)).ReplaceLineEndings("\n");
     }
 
-    /// <summary>Returns the first group of a pattern's first match in a file, or null. <c>^</c> matches at each line.
+    /// <summary>
+    /// Returns the first group of a pattern's first match in a file, or null. <c>^</c> matches at each line. Not for
+    /// JSON, YAML or TOML, which have parsers.
     /// </summary>
     public string? Find(string path, string pattern)
     {
@@ -54,7 +62,24 @@ internal sealed class Project(string directory, IReadOnlyList<string> paths)
         return match.Success ? match.Groups[1].Value.Trim() : null;
     }
 
-    /// <summary>Returns the objects and strings of a JSON file, or null if it is missing or empty.</summary>
+    /// <summary>
+    /// Parses JSON, YAML or else TOML, by the extension. Returns null for an invalid file, which the build may not use.
+    /// </summary>
+    public JsonNode? ReadIfValid(string path) => OrWarn(() => Path.GetExtension(path) switch
+    {
+        ".json" => ReadJson(path),
+        ".yaml" => ParseYaml(Read(path), path),
+        _ => TomlDocument.Parse(Read(path), path),
+    });
+
+    /// <summary>Returns a top-level scalar of a YAML file that may be too large to parse, or null.</summary>
+    public string? ReadYamlScalar(string path, string key)
+    {
+        var line = Array.Find(Read(path).Split('\n'), one => one.StartsWith(key, StringComparison.Ordinal));
+        return OrWarn(() => ParseYaml(line ?? "", path)).TextOrNull(key);
+    }
+
+    /// <summary>Returns the objects, arrays and strings of a JSON file, or null if it is missing or empty.</summary>
     /// <exception cref="UserException">The file is invalid.</exception>
     public JsonNode? ReadJson(string path)
     {
@@ -74,12 +99,37 @@ internal sealed class Project(string directory, IReadOnlyList<string> paths)
         {
             throw new UserException($"{path}:{invalid.LineNumber + 1}: invalid JSON; correct it");
         }
+        catch (InvalidOperationException)
+        {
+            throw new UserException($"{path}: a \\u escape is only half of a surrogate pair; correct it");
+        }
+    }
+
+    private static JsonNode? ParseYaml(string text, string path) =>
+        YamlDocuments.ReadUntyped(Encoding.UTF8.GetBytes(text), path) is [var first, ..] ? first.Root : null;
+
+    private JsonNode? OrWarn(Func<JsonNode?> parse)
+    {
+        try
+        {
+            return parse();
+        }
+        catch (Exception invalid) when (invalid is UserException or ManifestException)
+        {
+            Warnings.Add($"ignoring {invalid.Message}");
+            return null;
+        }
     }
 
     // JsonNode.Parse rejects duplicate keys. As in npm, the last one wins.
     private static JsonNode? NodeOf(JsonElement element)
     {
         if (element.ValueKind == JsonValueKind.String) return JsonValue.Create(element.GetString());
+        if (element.ValueKind == JsonValueKind.Array)
+        {
+            return new JsonArray([.. element.EnumerateArray().Select(NodeOf)]);
+        }
+
         if (element.ValueKind != JsonValueKind.Object) return null;
         var map = new JsonObject();
         foreach (var property in element.EnumerateObject()) map[property.Name] = NodeOf(property.Value);

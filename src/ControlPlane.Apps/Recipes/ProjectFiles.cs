@@ -12,13 +12,21 @@ internal static class ProjectFiles
         "requirements.txt", "pyproject.toml", "setup.py", "uv.lock", "poetry.lock", "pdm.lock", "pylock.toml",
         "Pipfile", "Pipfile.lock", "environment.yml", ".python-version", "runtime.txt",
         "Gemfile", "Gemfile.lock", ".ruby-version", "go.mod", "global.json",
-        "pom.xml", "build.gradle", "build.gradle.kts", "build.sbt", "composer.json", "Cargo.toml", "mix.exs",
     };
+
+    private static readonly string[] AboveNode =
+    [
+        "pom.xml", "build.gradle", "build.gradle.kts", "build.sbt", "composer.json", "Cargo.toml", "mix.exs",
+    ];
+
+    /// <summary>Returns the manifest of a language that takes precedence over Node.js, or null.</summary>
+    public static string? FindAboveNode(Project project) => project.Existing(AboveNode).FirstOrDefault();
 
     /// <summary>Returns those of a project's files that are not among the used ones.</summary>
     public static List<string> Ignored(Project project, IEnumerable<string?> used)
     {
         bool IsProjectFile(string path) => Known.Contains(path)
+            || AboveNode.Contains(path, StringComparer.OrdinalIgnoreCase)
             || (DotNetRecipe.IsProject(path) && (!path.Contains('/') || DotNetRecipe.IsWeb(project, path)));
         return [.. project.Sources.Where(IsProjectFile).Where(path => !used.Contains(path))];
     }

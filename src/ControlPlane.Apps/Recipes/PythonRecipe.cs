@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+
 namespace ControlPlane.Apps.Recipes;
 
 /// <summary>Installs a Python project's packages into <c>/app/.local</c>.</summary>
@@ -43,8 +45,10 @@ internal static class PythonRecipe
         export POETRY_CACHE_DIR="$native/poetry" PIPENV_CACHE_DIR="$native/pipenv" PIPENV_DONT_LOAD_ENV=1
         """;
 
+    private const string LeaveEnvironment =
+        "python3 -m venv --without-pip --system-site-packages /app/.local; unset VIRTUAL_ENV";
+
     private const string InstallProject = """
-        python3 -m venv --without-pip --system-site-packages /app/.local; unset VIRTUAL_ENV
         if [ -f pyproject.toml ] && ! pip_install --no-deps . >"$TMPDIR/log" 2>&1; then
           echo 'The project cannot be installed as a package; only its dependencies are installed'
         fi
@@ -55,18 +59,23 @@ internal static class PythonRecipe
     public static BuildRecipe? Detect(Project project)
     {
         if (InstallerOf(project) is not var (tool, files, install)) return null;
+        var pipenv = project.ReadIfValid("Pipfile").At("requires");
+        var pyproject = project.ReadIfValid("pyproject.toml");
         var version = RuntimeVersion.Of(seriesLength: 2,
             (".python-version", project.Find(".python-version", RuntimeVersion.FirstLine)),
             ("runtime.txt", project.Find("runtime.txt", RuntimeVersion.FirstLine)),
             RuntimeVersion.ToolVersion(project, "python"),
-            ("Pipfile", project.Find("Pipfile", """^python_(?:full_)?version *= *["'](.+?)["']""")),
-            ("pyproject.toml", project.Find("pyproject.toml", """^(?:requires-)?python *= *["'](.+?)["']""")));
+            ("Pipfile", pipenv.TextOrNull("python_version") ?? pipenv.TextOrNull("python_full_version")),
+            ("pyproject.toml", pyproject.TextOrNull("project", "requires-python")),
+            ("pyproject.toml", pyproject.TextOrNull("tool", "poetry", "dependencies", "python")));
         var command = $"{BuildRecipe.NativeCache}\n{Functions}\n{install}";
-        var image = $"python:{version.Tag ?? "3"}{project.ImageVariant}";
+        var image = $"python:{version.Tag ?? "3"}{project.Defaults.ImageVariant}";
         var recipe = new BuildRecipe($"Python with {tool}", image, command)
         {
             Files = files,
             Version = version,
+            Dependencies = PythonLockFiles.Of(project) is { } inputs
+                ? new DependencyStep(inputs, command.Replace(InstallProject, "")) : null,
 
             // Standard output is a pipe, which Python would buffer until the process exits.
             Defaults = ["PYTHONUNBUFFERED=1"],
@@ -100,10 +109,10 @@ internal static class PythonRecipe
         // django-admin startproject writes no list of dependencies.
         return DjangoRecipe.Matches(project) ? ("pip", [], "pip_install django") : null;
 
-        string Check(string command) => project.HasDefaultsOfV04
+        string Check(string command) => !project.Defaults.RejectsProjectProblems
             ? $"{command} || echo 'warning: the lock file is out of date; installing only what it lists'" : command;
     }
 
     private static string Locked(string tool, string install) =>
-        $"need_tool {tool}\n{CreateEnvironment}\n{install}\n{InstallProject}";
+        $"need_tool {tool}\n{CreateEnvironment}\n{install}\n{LeaveEnvironment}\n{InstallProject}";
 }

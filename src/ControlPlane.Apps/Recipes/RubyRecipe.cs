@@ -23,7 +23,7 @@ internal static class RubyRecipe
             (".ruby-version", project.Find(".ruby-version", RuntimeVersion.FirstLine)),
             RuntimeVersion.ToolVersion(project, "ruby"),
             ("Gemfile.lock", project.Find("Gemfile.lock", @"^RUBY VERSION\s+ruby ([0-9.]+)")),
-            ("Gemfile", project.Find("Gemfile", """^ruby[ (]+["'](.+?)["']""")));
+            ("Gemfile", RequirementOf(project)));
 
         // The official image keeps its gems in /usr/local/bundle. The colon appends Ruby's own directories.
         List<string> variables =
@@ -49,6 +49,13 @@ internal static class RubyRecipe
             Variables = [.. variables, "RAILS_ENV=production", "RAILS_LOG_TO_STDOUT=1", "RAILS_SERVE_STATIC_FILES=1"],
             WebCommand = "bundle exec ruby bin/rails server --binding 0.0.0.0 --port $PORT",
         };
+    }
+
+    // Each bound is an argument of its own: ruby '>= 3.1', '< 3.4'.
+    private static string? RequirementOf(Project project)
+    {
+        var arguments = project.Find("Gemfile", """^ruby[ (]+(["'].+?["'](?:, *["'][<>=~!][^"']*["'])*)""");
+        return arguments?.Replace("'", "").Replace("\"", "");
     }
 
     private static string RackServerOf(Project project) =>

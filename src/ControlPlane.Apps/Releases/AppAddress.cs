@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Controllers.Acme;
 
 namespace ControlPlane.Apps.Releases;
 
@@ -12,7 +11,7 @@ internal static class AppAddress
     {
         var host = ingress.Items("spec", "rules").FirstOrDefault().TextOrNull("host");
         var hasTls = ingress.Items("spec", "tls").Any(tls => tls.Texts("hosts").Contains(host ?? ""))
-            || ingress.Text("metadata", "annotations", CertifiedHosts.Annotation).Split(',').Contains(host);
+            || ingress.Text("metadata", "annotations", HostAnnotations.Certified).Split(',').Contains(host);
         foreach (var entry in ingress.Items("status", "loadBalancer", "ingress"))
         {
             // The built-in controller lists the HTTP port and then the HTTPS port. Others usually list none.
@@ -31,7 +30,7 @@ internal static class AppAddress
     {
         var covered = ingress.TlsHosts();
         if (covered.Count == 0) return [];
-        var certified = ingress.Metadata.Annotations?.GetValueOrDefault(CertifiedHosts.Annotation)?.Split(',') ?? [];
+        var certified = ingress.Metadata.Annotations?.GetValueOrDefault(HostAnnotations.Certified)?.Split(',') ?? [];
         return ingress.Hosts.Except(certified)
             .Where(host => host != "" && !covered.Overlaps([host, IngressClaims.WildcardOf(host), ""]));
     }

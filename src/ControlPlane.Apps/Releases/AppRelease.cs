@@ -57,9 +57,9 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
             ["configSecret"] = Version.ConfigSecret,
             ["settings"] = Version.Settings.Document.DeepClone(),
             ["runAsUser"] = Version.UserId,
-            ["adopted"] = Version.IsAdopted,
+            [DefaultsMarkers.FirstRowKey] = DefaultsMarkers.LacksFirstRow(Version.Defaults),
             ["headless"] = Version.IsHeadless,
-            ["legacyDefaults"] = Version.HasLegacyDefaults,
+            [DefaultsMarkers.SecondRowKey] = DefaultsMarkers.LacksSecondRow(Version.Defaults),
         };
         if (Time.Length > 0) json["time"] = Time;
         return json;
@@ -85,9 +85,8 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
             ConfigSecret = data.TextOrNull("configSecret"),
             Settings = new(data.Object("settings") ?? []),
             UserId = data.Number("runAsUser"),
-            IsAdopted = data.Flag("adopted") == true,
             IsHeadless = data.Flag("headless") == true,
-            HasLegacyDefaults = data.Flag("legacyDefaults") ?? true,
+            Defaults = DefaultsMarkers.OfRelease(data),
         };
 
         Dictionary<string, string> Map(string name) =>

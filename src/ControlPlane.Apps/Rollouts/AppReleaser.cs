@@ -59,8 +59,9 @@ internal sealed class AppReleaser(ReleaseContext context)
             failures = new(Store, held.Uid, request.Description, context.User);
             await failures.BeginAsync(AppRelease.ObjectNameOf(Store.Name, number), stop);
             var baseline = await AppBaseline.ReadAsync(Store, current?.Version, stop);
+            context.Out.WriteLines(baseline.DefaultsChangesTo(request.Version));
             request = request with { Version = baseline.Complete(request.Version) };
-            request = request with { Version = await LegacyCheck.ApplyAsync(context, request.Version, stop) };
+            request = request with { Version = await CheckWaiver.ApplyAsync(context, request.Version, stop) };
             await AppRollout.ValidateAsync(Store, request.Version, stop);
             var databases = new DatabaseProvisioner(context, held);
             request = await databases.ProvideAsync(request, current?.Version, stop);
@@ -152,6 +153,7 @@ internal sealed class AppReleaser(ReleaseContext context)
         var key = Store.KeyOf(Lease.Resource, $"{Store.Name}.release");
         var lease = Store.NewObject("coordination.k8s.io/v1", "Lease", key.Name);
         lease.Metadata().ObjectOrNew("labels")[ReleaseLock.Label] = "true";
+        lease.Metadata().ObjectOrNew("annotations")[DatabaseAnnotations.Delegated] = "true";
         lease.ObjectOrNew("spec")["holderIdentity"] = context.User;
         var time = TimeProvider.System;
         var seen = 0L;

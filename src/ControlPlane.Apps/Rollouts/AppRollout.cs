@@ -7,7 +7,6 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
-using ControlPlane.ApiServer.Admission.Tenancy;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
@@ -54,7 +53,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
             var ingress = app.IngressOf(existing);
 
             // Makes admission reject a host of another namespace, so that the deploy fails before anything changes.
-            ingress.Metadata().ObjectOrNew("annotations")[RequiredHosts.Annotation] = "true";
+            ingress.Metadata().ObjectOrNew("annotations")[HostAnnotations.Required] = "true";
             return ingress;
         }, stop, isDryRun: true);
 
@@ -248,7 +247,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
     private async Task FollowAsync(string process, CancellationToken stop)
     {
         var key = KeyOf(process);
-        var isNew = (isFirst && !App.IsAdopted) || _original[key] is null;
+        var isNew = _original[key] is not { } original || (isFirst && !DefaultsMarkers.PredatesReleases(original));
         var mayBeOneOff = isNew && App.HasWeb && process != Procfile.Web && App.Settings.Of(process).Replicas is null;
         try
         {

@@ -77,7 +77,8 @@ internal static class ScheduleWriter
         await WriteAsync(store, app, stop, isDryRun: false);
         foreach (var schedule in app.Settings.Schedules)
         {
-            output.WriteLine($"{schedule.Name}: cronjob/{app.NameOf(schedule.Name)} runs at \"{schedule.Schedule}\"");
+            var job = await store.Client.GetAsync(store.KeyOf(CronJob.Resource, app.NameOf(schedule.Name)), stop);
+            output.WriteLine(Describe(schedule.Name, job.ToDocument()));
         }
 
         foreach (var name in await ObsoleteAsync(store, app, stop))
@@ -88,6 +89,33 @@ internal static class ScheduleWriter
         var former = releases.SkipLast(1).LastOrDefault()?.Version.Settings.Schedules ?? [];
         output.WriteLines(former.Where(one => app.Settings.FindSchedule(one.Name) is null)
             .Select(one => $"Deleted cronjob/{app.NameOf(one.Name)}, whose schedule is not in {Appfile.FileName}"));
+    }
+
+    /// <summary>Suspends or resumes a schedule. Like a process's count, this outlasts releases.</summary>
+    public static async Task SuspendAsync(
+        AppStore store, AppVersion app, string name, bool isSuspended, TerminalWriter output, CancellationToken stop)
+    {
+        var key = store.KeyOf(CronJob.Resource, app.NameOf(name));
+        var written = await store.WriteAsync(key, job =>
+        {
+            if (job is null) throw new UserException($"cronjob/{key.Name} is missing; deploy again");
+            job.ObjectOrNew("spec")["suspend"] = isSuspended;
+            return job;
+        }, stop);
+        output.WriteLine(Describe(name, written.ToDocument()));
+        if (!isSuspended) return;
+        output.WriteLines(written.ToDocument().Items("status", "active").Select(run =>
+            $"{name}: job/{run.Text("name")} is still running; `controlplane app status` shows when it has ended"));
+    }
+
+    private static string Describe(string name, JsonObject job)
+    {
+        // A new schedule is suspended only until its release has finished.
+        var isSuspended = job.Flag("spec", "suspend") == true
+            && PendingRecord.Read(job)?.Action != PendingAction.NewSchedule;
+        var state = isSuspended ? $"is suspended; `controlplane app scale {name}=1` resumes it"
+            : $"runs at \"{job.Text("spec", "schedule")}\"";
+        return $"{name}: cronjob/{job.Text("metadata", "name")} {state}";
     }
 
     // An app that has never had a schedule needs no access to CronJobs.

@@ -16,8 +16,8 @@ namespace ControlPlane.Apps.Sessions;
 internal sealed class ForwardedRequest(ApiConnection connection)
 {
     // The channels of v4.channel.k8s.io. Each starts with the port's two bytes.
-    private const byte Data = 0;
-    private const int PrefixBytes = 2;
+    public const byte Data = 0;
+    public const int PrefixBytes = 2;
 
     private const int ResponseSizeMaxBytes = 64 << 10;
     private const int BodyLinesMax = 10, LineLengthMax = 200;
@@ -79,7 +79,7 @@ internal sealed class ForwardedRequest(ApiConnection connection)
         };
     }
 
-    private Task<WebSocket> ConnectAsync(Pod pod, int port, CancellationToken stop)
+    public Task<WebSocket> ConnectAsync(Pod pod, int port, CancellationToken stop)
     {
         var url = $"ws{connection.CurrentServer.AbsoluteUri["http".Length..].TrimEnd('/')}/api/v1/namespaces/"
             + $"{pod.Metadata.Namespace}/pods/{pod.Metadata.Name}/portforward?ports={port}";

@@ -15,6 +15,8 @@ namespace ControlPlane.Apps.Sessions;
 /// <summary>Runs one command in a temporary pod, with its streams connected to the client's.</summary>
 internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal terminal, TimeSpan startTimeout)
 {
+    private const string DeniedRemedy = "It needs the permission to create pods/exec";
+
     // The channels of v5.channel.k8s.io.
     private const byte Input = 0, Output = 1, Error = 2, Status = 3, Resize = 4, Close = 255;
 
@@ -62,7 +64,11 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
         }
     }
 
-    /// <summary>Runs a command in a running pod, and returns its exit code.</summary>
+    /// <summary>Whether <see cref="ExecAsync"/> has failed because the user may not run commands.</summary>
+    public static bool IsDenial(UserException failure) =>
+        failure.Message.EndsWith(DeniedRemedy, StringComparison.Ordinal);
+
+    /// <summary>Runs a command in a running pod, and returns its exit code. An empty one attaches.</summary>
     public async Task<int> ExecAsync(ResourceKey key, string container, string[] command, Func<Stream> openInput,
         Stream output, CancellationToken stop)
     {
@@ -80,7 +86,7 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
         {
             // The exception has the status code only in its message.
             var remedy = lost.Message.Contains("403", StringComparison.Ordinal)
-                ? "It needs the permission to create pods/exec"
+                ? DeniedRemedy
                 : "The pod, its node or a server may have stopped; try again";
             throw new UserException($"the connection to pod/{key.Name} failed: {lost.Message} {remedy}");
         }
@@ -96,8 +102,10 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
     private Task<WebSocket> ConnectAsync(ResourceKey pod, string container, string[] command, CancellationToken stop)
     {
         var server = cluster.Connection.CurrentServer;
+        var verb = command.Length == 0 ? "attach" : "exec";
         var url = $"ws{server.AbsoluteUri["http".Length..].TrimEnd('/')}/api/v1/namespaces/{pod.Namespace}/pods/"
-            + $"{pod.Name}/exec?container={container}&stdin=true&stdout=true&{(Tty is null ? "stderr" : "tty")}=true"
+            + $"{pod.Name}/{verb}?container={container}&stdin=true&stdout=true"
+            + (Tty is null ? "&stderr=true" : "&tty=true")
             + string.Concat(command.Select(word => $"&command={Uri.EscapeDataString(word)}"));
         return ApiSockets.ConnectAsync(cluster.Connection.Config, new(url), TimeSpan.FromSeconds(30),
             options => options.AddSubProtocol("v5.channel.k8s.io"), stop);

@@ -1,8 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
-using ControlPlane.IngressProxy;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Platform;
-using ControlPlane.Replica;
 
 namespace ControlPlane.Apps.Sessions;
 

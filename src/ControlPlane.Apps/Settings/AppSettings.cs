@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Apps.Engines;
+using ControlPlane.Databases.Engines;
 
 namespace ControlPlane.Apps.Settings;
 
@@ -28,6 +28,8 @@ internal sealed record AppSettings(JsonObject Document)
         SettingRule.Mapping(ScheduleSettings.Section),
         SettingRule.Names("include"),
         new("fastForwardOnly", value => value.Flag() is not null, "true or false"),
+        new("defaults", value => DefaultsTable.Find(value.ToString()) is not null,
+            $"one of {string.Join(", ", DefaultsTable.Rows.Select(row => row.Release))}"),
     ];
 
     public static AppSettings Empty => new(new JsonObject());
@@ -51,6 +53,9 @@ internal sealed record AppSettings(JsonObject Document)
 
     /// <summary>Whether a push must contain the deployed commit. Null for the app's default.</summary>
     public bool? IsFastForwardOnly => Document.Flag("fastForwardOnly");
+
+    /// <summary>The defaults that the file adopts, or null to keep the app's.</summary>
+    public AppDefaults? Defaults => DefaultsTable.Find(Document.At("defaults")?.ToString());
 
     /// <summary>Whether the file has the key <c>build</c>, even without a value.</summary>
     public bool RequestsBuild => Document.ContainsKey(BuildSettings.Section);

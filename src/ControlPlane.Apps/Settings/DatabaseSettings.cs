@@ -1,8 +1,10 @@
+using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Apps.Engines;
+using ControlPlane.Databases.Engines;
 
 namespace ControlPlane.Apps.Settings;
 
@@ -14,7 +16,7 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
     /// <summary>Not a field of the file: the default of <c>extra</c>, from <see cref="RailsDatabases"/>.</summary>
     public const string DetectedKey = "detectedExtra";
 
-    private const int NamesMax = 50;
+    private const int NamesMax = DatabaseSyntax.NamesMax;
 
     private static readonly SettingRule[] Rules =
     [
@@ -29,26 +31,23 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
         new("variable", value => VariableName().IsMatch(value.Text()), "a variable name such as DATABASE_URL"),
     ];
 
-    // The names reach SQL and the shell, so their syntax is narrow.
+    private static readonly SettingRule[] RedisRules = [.. Rules, SettingRule.Text("server")];
+
     private static readonly SettingRule[] PostgresRules =
     [
         .. Rules,
-        new("extensions", value => AreNames(value, ExtensionName()), $"at most {NamesMax} names, such as [citext]"),
+        new("extensions", value => AreNames(value, DatabaseSyntax.ExtensionProblem),
+            $"at most {NamesMax} names, such as [citext]"),
         new("superuser", value => value.Flag() is not null, "true or false"),
         new("scheme", value => value.Text() is "postgres" or "postgresql", "postgres or postgresql"),
-        new("extra", value => AreNames(value, ExtraName()),
+        new("extra", value => AreNames(value, DatabaseSyntax.ExtraProblem),
             $"at most {NamesMax} names of lowercase letters and digits, such as [cache, queue]"),
         new("replicas", value => value.Number() is 1 or 3, "1 or 3"),
+        new("parameters", AreScalars, $"at most {DatabaseSyntax.ParametersMax} settings, such as {{work_mem: 16MB}}"),
+        SettingRule.Text("server"),
     ];
 
     public bool IsReplicated => Document.Number("replicas") == 3;
-
-    public List<string> Extensions => Document.Texts("extensions");
-
-    /// <summary>Null for the default, which the cluster has set on the claim.</summary>
-    public bool? IsSuperuser => Document.Flag("superuser");
-
-    public string Scheme => Document.TextOrNull("scheme") ?? "postgresql";
 
     /// <summary>The names of further databases in the same server, or null if the field is not set.</summary>
     public List<string>? Extra => Document["extra"] is null ? null : Document.Texts("extra");
@@ -60,20 +59,8 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
 
     public string Image => Document.TextOrNull("image") ?? $"{Engine.Name}:{Version}";
 
-    /// <summary>Whether <see cref="Size"/> is set. Otherwise an existing claim is not resized.</summary>
-    public bool HasSize => Document.Has("size");
-
-    public string Size => Document.At("size")?.ToString() ?? Engine.DefaultSize;
-
-    public string CpuRequest => Document.At("cpu")?.ToString() ?? SettingDefaults.CpuRequest;
-
-    public string MemoryRequest => MemoryLimit ?? SettingDefaults.DatabaseMemoryRequest;
-
-    public string? MemoryLimit => Document.At("memory")?.ToString();
-
-    /// <summary>Null if backups are turned off.</summary>
-    public string? BackupSchedule =>
-        Document.Flag("backup") == false ? null : Document.TextOrNull("backup") ?? SettingDefaults.BackupSchedule;
+    /// <summary>The DatabaseServer to connect to, or null if the app has a database of its own.</summary>
+    public string? Server => Document.TextOrNull("server");
 
     /// <summary>The variable of the app's config that gets the URL.</summary>
     public string Variable => Document.TextOrNull("variable") ?? Engine.Variable;
@@ -96,6 +83,32 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
         }
     }
 
+    public DatabaseServerSpec ToSpec() => new()
+    {
+        Engine = Engine.Name,
+        Version = (int)Version,
+        Image = Document.TextOrNull("image"),
+        Size = Document.At("size")?.ToString(),
+        Cpu = Document.At("cpu")?.ToString(),
+        Memory = Document.At("memory")?.ToString(),
+        Backup = Document.Flag("backup") == false ? DatabaseServerSpec.NoBackup : Document.TextOrNull("backup"),
+        Replicas = (int?)Document.Number("replicas"),
+        Extensions = [.. Document.Texts("extensions")],
+        Superuser = Document.Flag("superuser"),
+        Scheme = Document.TextOrNull("scheme"),
+        Extra = [.. Extra ?? DetectedExtra],
+        Parameters = Document.Object("parameters")?.ToImmutableDictionary(pair => pair.Key, pair => $"{pair.Value}"),
+    };
+
+    /// <param name="image">Null for the official one.</param>
+    public DatabaseSettings WithVersion(int version, string? image)
+    {
+        var changed = WithImage(image ?? "");
+        changed.Document["version"] = version;
+        if (image is null) changed.Document.Remove("image");
+        return changed;
+    }
+
     public DatabaseSettings WithImage(string image)
     {
         var copy = Document.DeepClone().AsObject();
@@ -105,7 +118,19 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
 
     private void Validate(string path)
     {
-        SettingRule.Validate(Document, path, Engine == DatabaseEngine.Postgres ? PostgresRules : Rules);
+        SettingRule.Validate(Document, path, Engine == DatabaseEngine.Postgres ? PostgresRules : RedisRules);
+        if (Server is not null)
+        {
+            ValidateServer(path);
+            return;
+        }
+
+        foreach (var (name, value) in Document.Object("parameters") ?? [])
+        {
+            if (DatabaseSyntax.ParameterProblem(name, $"{value}") is not { } problem) continue;
+            throw SettingRule.Error($"{path}.parameters.{Excerpt.Of(name, 60)} {problem}");
+        }
+
         if (!int.TryParse(Document["version"]?.ToString(), out var version) || version < Engine.VersionMin)
         {
             throw SettingRule.Invalid($"{path}.version", Document["version"],
@@ -120,14 +145,22 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
         }
     }
 
-    private static bool AreNames(JsonNode value, Regex syntax) =>
-        value is JsonArray { Count: <= NamesMax } list && list.All(item => syntax.IsMatch(item.Text()));
+    private void ValidateServer(string path)
+    {
+        if (DatabaseSyntax.NameProblem(Server!, Engine.Name) is not null)
+        {
+            throw SettingRule.Invalid($"{path}.server", Document["server"], $"a name such as orders-{Engine.Name}");
+        }
 
-    [GeneratedRegex(@"^[a-z][a-z0-9_-]{0,62}\z")]
-    private static partial Regex ExtensionName();
+        var own = Document.Select(pair => pair.Key).Except(["server", "variable", "scheme", "extra"]).FirstOrDefault();
+        if (own is not null) throw SettingRule.Error($"{path}.{own} excludes server; set it in that DatabaseServer");
+    }
 
-    [GeneratedRegex(@"^[a-z][a-z0-9]{0,39}\z")]
-    private static partial Regex ExtraName();
+    private static bool AreNames(JsonNode value, Func<string, string?> problemOf) =>
+        value is JsonArray { Count: <= NamesMax } list && list.All(item => problemOf(item.Text()) is null);
+
+    private static bool AreScalars(JsonNode value) =>
+        value is JsonObject { Count: <= DatabaseSyntax.ParametersMax } map && map.All(pair => pair.Value is JsonValue);
 
     [GeneratedRegex(@"^[A-Za-z_][A-Za-z0-9_]*\z")]
     private static partial Regex VariableName();

@@ -15,10 +15,9 @@ internal static partial class EnvFile
     {
         if (!File.Exists(path)) throw new UserException($"--from-env-file: {path} is not a file");
         using var file = File.OpenRead(path);
-        var bytes = new byte[SizeMaxBytes + 1];
-        var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-        if (count > SizeMaxBytes) throw new UserException($"{path} is larger than 1 MiB; shorten it");
-        if (!TextEncodings.TryDecode(bytes.AsSpan(0, count), out var text) || text.Contains('\0'))
+        var bytes = BoundedInput.ReadOrNull(file, SizeMaxBytes)
+            ?? throw new UserException($"{path} is larger than 1 MiB; shorten it");
+        if (!TextEncodings.TryDecode(bytes, out var text) || text.Contains('\0'))
         {
             throw new UserException($"{path} has invalid characters; save it as UTF-8");
         }

@@ -12,10 +12,8 @@ internal static class LineFile
     public static byte[] ReadBytes(string path)
     {
         using var file = File.OpenRead(path);
-        var bytes = new byte[SizeMaxBytes + 1];
-        var count = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-        return count <= SizeMaxBytes ? bytes[..count]
-            : throw new UserException($"{Path.GetFileName(path)} is larger than 64 KiB; shorten it");
+        return BoundedInput.ReadOrNull(file, SizeMaxBytes)
+            ?? throw new UserException($"{Path.GetFileName(path)} is larger than 64 KiB; shorten it");
     }
 
     /// <summary>Returns the trimmed lines without blanks and comments. A missing file has none.</summary>

@@ -30,8 +30,6 @@ internal sealed record ProcessSettings(JsonObject? Document)
 
     public string CpuRequest => Document.At("cpu")?.ToString() ?? SettingDefaults.CpuRequest;
 
-    public string MemoryRequest => MemoryLimit ?? SettingDefaults.ProcessMemoryRequest;
-
     public string? MemoryLimit => Document.At("memory")?.ToString();
 
     /// <summary>Null to leave the number to <c>app scale</c>.</summary>

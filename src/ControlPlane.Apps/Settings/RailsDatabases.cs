@@ -1,5 +1,5 @@
 using ControlPlane.Api.Documents;
-using ControlPlane.Apps.Engines;
+using ControlPlane.Databases.Engines;
 
 namespace ControlPlane.Apps.Settings;
 

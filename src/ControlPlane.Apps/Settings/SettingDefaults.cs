@@ -2,21 +2,26 @@ namespace ControlPlane.Apps.Settings;
 
 /// <summary>
 /// The values of the settings that an Appfile leaves out. Releases do not store them, so changing one changes existing
-/// apps. Those that differ between databases are in <see cref="Engines.DatabaseEngine"/>.
+/// apps. Those of databases are in <c>DatabaseObjects</c>, and those that differ
+/// between apps in <see cref="AppDefaults"/>.
 /// </summary>
 internal static class SettingDefaults
 {
-    /// <summary>Of a process, a build or a database.</summary>
+    /// <summary>Of a process or a build.</summary>
     public const string CpuRequest = "50m";
 
     /// <summary>Without the setting <c>memory</c>, there is no limit.</summary>
-    public const string ProcessMemoryRequest = "64Mi", DatabaseMemoryRequest = "128Mi";
+    public const string ProcessMemoryRequest = "64Mi";
+
+    /// <summary>Fits the heap that <see cref="JvmLauncher"/> gives a process without a limit.</summary>
+    public const string JvmMemoryRequest = "512Mi";
+
+    /// <summary>The script through which the commands of a JVM app run.</summary>
+    public const string JvmLauncher = "/app/.local/bin/jvm-env";
 
     public const string VolumeSize = "1Gi";
 
     public const string BuildCacheSize = "2Gi";
-
-    public const string BackupSchedule = "0 3 * * *";
 
     public const string TimeZone = "UTC";
 }

@@ -11,6 +11,9 @@ namespace ControlPlane.Apps.Sources;
 /// <param name="Warnings">What the user may not expect of this selection.</param>
 internal sealed partial record FileSelection(List<string> Paths, List<string> Warnings)
 {
+    /// <summary>Marks a directory that <c>job fetch</c> has written.</summary>
+    public const string ResultMarker = ".controlplane-result";
+
     private const int NamesMax = 8;
     private const string MoveOut = "move them out of the project";
     private const string OrInclude = $"or list them under include in {Appfile.FileName}";
@@ -20,8 +23,7 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
     {
         var root = request.Directory;
         var definition = AppDefinition.Read(request);
-        var patterns = definition.Settings.Include.Select(glob => ($"{Appfile.FileName}: include", glob));
-        Func<string, bool> isIncluded = new DockerIgnore(patterns).Excludes;
+        var isIncluded = IncludedBy(definition.Settings);
         var dataDirectories = new List<string>();
         var files = new FileSelection(AppFiles.List(root, stop, dataDirectories), []);
         files.Warn("left out of the image, as they have a cluster's keys", dataDirectories, MoveOut);
@@ -33,6 +35,7 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
 
         // These go first, because the user may be unable to read them.
         if (isIgnored is not null) files.RemoveSecrets(root, isIgnored, wanted);
+        if (request.OmitsGenerated) files.RemoveGenerated(isIgnored, wanted);
         var kinds = files.Paths.Where(path => !IsInstalled(path) && !isIncluded(path))
             .ToLookup(path => FileContent.KindOf(new FileInfo(Path.Combine(root, path))));
         files.Remove("as credentials, keys or dumps from controlplane", kinds[FileContentKind.OwnSecret]);
@@ -44,6 +47,10 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
             "copy their targets instead");
         return files;
     }
+
+    /// <summary>Returns a test of whether the setting <c>include</c> lists a path.</summary>
+    public static Func<string, bool> IncludedBy(AppSettings settings) =>
+        new DockerIgnore(settings.Include.Select(glob => ($"{Appfile.FileName}: include", glob))).Excludes;
 
     // Packages have many files, and keys for their own tests.
     private static bool IsInstalled(string path) => path.Contains("node_modules/") || path.Contains("site-packages/");
@@ -86,6 +93,20 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
             $"use `controlplane app config set`, {OrInclude}");
     }
 
+    private void RemoveGenerated(Func<string, bool>? isIgnored, HashSet<string> wanted)
+    {
+        var roots = Paths.Where(path => path.Split('/') is [_, .., "pyvenv.cfg" or ResultMarker])
+            .Select(path => ParentsOf(path).Last()).ToHashSet();
+
+        // An enclosing repository may ignore the whole directory.
+        if (isIgnored is not null && !Paths.TrueForAll(path => isIgnored(path)))
+        {
+            roots.UnionWith(Paths.Where(isIgnored));
+        }
+
+        Paths.RemoveAll(path => !wanted.Contains(path) && ParentsOf(path).Append(path).Any(roots.Contains));
+    }
+
     private void WarnOfIgnored(string root, Func<string, bool> isIgnored, HashSet<string> wanted)
     {
         // Git also lists a directory whose files are all ignored, and none of them may be left.
@@ -101,7 +122,7 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
         if (all.Count > 0) Warnings.Add($"{problem}: {Names(all)}; {remedy}");
     }
 
-    private static string Names(List<string> paths)
+    public static string Names(List<string> paths)
     {
         var more = paths.Count > NamesMax ? $" and {paths.Count - NamesMax} more" : "";
         return string.Join(", ", paths.Take(NamesMax)) + more;

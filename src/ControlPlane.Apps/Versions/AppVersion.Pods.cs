@@ -10,8 +10,17 @@ namespace ControlPlane.Apps.Versions;
 // The pod templates of a version.
 internal sealed partial record AppVersion
 {
+    /// <summary>Among the flags if the image has <see cref="SettingDefaults.JvmLauncher"/>.</summary>
+    public const string JvmFlag = FlagAnnotationPrefix + "jvm";
+
     // $PORT of the other processes, if that of web is only chosen when its pod is scheduled.
     private const int UnusedPort = 8080;
+
+    /// <summary>The words that precede each command in the image.</summary>
+    public string[] Launcher => Flags.ContainsKey(JvmFlag) ? [SettingDefaults.JvmLauncher] : [];
+
+    private string DefaultMemoryRequest =>
+        Flags.ContainsKey(JvmFlag) ? SettingDefaults.JvmMemoryRequest : SettingDefaults.ProcessMemoryRequest;
 
     /// <summary>Returns the template of a pod that runs a shell command once, with the image and config.</summary>
     /// <param name="process">Names the container, and selects the settings. It need not be in the Procfile.</param>
@@ -30,7 +39,11 @@ internal sealed partial record AppVersion
     /// <summary>Returns a pod that idles for commands to be executed in it, with the settings of a process.</summary>
     public JsonObject IdlePod(string process, TimeSpan lifetime)
     {
-        var pod = OneOffTemplate(process, $"sleep {(long)Math.Ceiling(lifetime.TotalSeconds)}");
+        var idle = $"sleep {(long)Math.Ceiling(lifetime.TotalSeconds)}";
+        var pod = OneOffTemplate(process, idle);
+
+        // A build's pod has only the base image.
+        ProcessCommand.Set(pod.Items("spec", "containers").Single(), idle, launcher: []);
         pod["apiVersion"] = "v1";
         pod["kind"] = "Pod";
         pod.Metadata()["generateName"] = $"{NameOf(process)}-";
@@ -40,13 +53,7 @@ internal sealed partial record AppVersion
     private JsonObject NewTemplate(string process)
     {
         var container = new JsonObject { ["name"] = process };
-        if (!IsAdopted)
-        {
-            var requests = container.ObjectOrNew("resources").ObjectOrNew("requests");
-            requests["cpu"] = SettingDefaults.CpuRequest;
-            requests["memory"] = SettingDefaults.ProcessMemoryRequest;
-        }
-
+        if (Defaults.RequestsResources) AddDefaultRequests(container);
         if (process == Procfile.Web) container["readinessProbe"] = WebProbes.NewProbe(path: null);
 
         // As PID 1, a process without a handler would ignore SIGTERM.
@@ -54,7 +61,7 @@ internal sealed partial record AppVersion
         if (process == Procfile.Web) WebDrain.Set(spec, container, Settings.Of(process));
 
         // An app named "server" would give all others SERVER_PORT=tcp://…, which they may read as a setting.
-        if (!HasLegacyDefaults) spec["enableServiceLinks"] = false;
+        if (!Defaults.HasServiceLinks) spec["enableServiceLinks"] = false;
         return new()
         {
             ["metadata"] = new JsonObject
@@ -76,17 +83,19 @@ internal sealed partial record AppVersion
         var annotations = template.Metadata().ObjectOrNew("annotations");
         annotations[VersionAnnotation] = VersionOf(process);
         var applied = settings.Document?.DeepClone().AsObject() ?? [];
-        applied[AdoptedKey] = IsAdopted;
+        applied[DefaultsMarkers.FirstRowKey] = DefaultsMarkers.LacksFirstRow(Defaults);
         annotations[SettingsAnnotation] = applied.ToJsonString();
         container["image"] = Image;
+        if (PreviousDefaults is { } before) ChangeDefaults(template.ObjectOrNew("spec"), container, process, before);
         SetConfig(container);
         SetUser(template.ObjectOrNew("spec"), container);
         ApplySettings(template.ObjectOrNew("spec"), container, settings, old);
-        ProcessCommand.Set(container, Processes[process]);
+        ProcessCommand.Set(container, Processes[process], Launcher);
         if (process != Procfile.Web)
         {
             // As on Heroku, code that all processes share can read it.
-            if (!HasLegacyDefaults) SetItem(container, "env", "PORT", "value", $"{(Port == 0 ? UnusedPort : Port)}");
+            var port = Port == 0 ? UnusedPort : Port;
+            if (Defaults.HasPortInAllProcesses) ContainerEdits.SetItem(container, "env", "PORT", "value", $"{port}");
             return;
         }
 
@@ -94,11 +103,36 @@ internal sealed partial record AppVersion
         WebProbes.Set(annotations, container, settings, old, CheckedHost);
         if (Port == 0) annotations[DynamicPorts.Annotation] = PortName;
         else annotations.Remove(DynamicPorts.Annotation);
-        SetItem(container, "env", "PORT", "value", Port == 0 ? null : JsonValue.Create($"{Port}"));
-        SetItem(container, "ports", PortName, "containerPort", Port == 0 ? null : JsonValue.Create(Port));
+        ContainerEdits.SetItem(container, "env", "PORT", "value", Port == 0 ? null : JsonValue.Create($"{Port}"));
+        ContainerEdits.SetItem(
+            container, "ports", PortName, "containerPort", Port == 0 ? null : JsonValue.Create(Port));
     }
 
-    private static ProcessSettings AppliedSettingsOf(JsonObject? deployment)
+    // Applies only the defaults that differ, so that a user's edits of the others stay.
+    private void ChangeDefaults(JsonObject pod, JsonObject container, string process, AppDefaults before)
+    {
+        if (Defaults.RequestsResources && !before.RequestsResources) AddDefaultRequests(container);
+        if (Defaults.HasServiceLinks != before.HasServiceLinks) pod["enableServiceLinks"] = Defaults.HasServiceLinks;
+        if (process == Procfile.Web && Defaults.HasLongDrain != before.HasLongDrain)
+        {
+            WebDrain.ChangeDefault(pod, container, Settings.Of(process), Defaults.HasLongDrain);
+        }
+
+        var losesPort = before.HasPortInAllProcesses && !Defaults.HasPortInAllProcesses;
+        if (process != Procfile.Web && losesPort) ContainerEdits.SetItem(container, "env", "PORT", "value", null);
+    }
+
+    // A limit without a request is the request too.
+    private void AddDefaultRequests(JsonObject container)
+    {
+        var resources = container.ObjectOrNew("resources");
+        var requests = resources.ObjectOrNew("requests");
+        if (resources.At("limits", "cpu") is null) requests["cpu"] ??= SettingDefaults.CpuRequest;
+        if (resources.At("limits", "memory") is null) requests["memory"] ??= DefaultMemoryRequest;
+    }
+
+    /// <summary>Returns the settings that the last release applied to a Deployment.</summary>
+    public static ProcessSettings AppliedSettingsOf(JsonObject? deployment)
     {
         var applied = deployment.TextOrNull("spec", "template", "metadata", "annotations", SettingsAnnotation);
         return new(JsonNode.Parse(applied ?? "{}") as JsonObject);
@@ -120,14 +154,19 @@ internal sealed partial record AppVersion
     // The user follows the image, because it owns /app. A container's own runAsUser takes precedence.
     private void SetUser(JsonObject pod, JsonObject container)
     {
-        if (UserId is null && IsAdopted) return;
+        if (UserId is null && !Defaults.ChoosesUser && PreviousDefaults?.ChoosesUser != true) return;
+        SetUser(pod, container, UserId);
+    }
+
+    public static void SetUser(JsonObject pod, JsonObject container, long? userId)
+    {
         var security = pod.ObjectOrNew("securityContext");
-        security["runAsUser"] = UserId;
-        security["runAsNonRoot"] = UserId > 0;
+        security["runAsUser"] = userId;
+        security["runAsNonRoot"] = userId > 0;
 
         // With these fields, the pod meets the Pod Security level "restricted".
         var restricted = JsonNode.Parse("""{"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}}""");
-        if (UserId > 0)
+        if (userId > 0)
         {
             security["seccompProfile"] ??= new JsonObject { ["type"] = "RuntimeDefault" };
             container["securityContext"] ??= restricted;
@@ -141,38 +180,16 @@ internal sealed partial record AppVersion
     // Applies only the settings that differ from the last deploy's, so that a user's edits of the others stay.
     private void ApplySettings(JsonObject pod, JsonObject container, ProcessSettings settings, ProcessSettings old)
     {
-        if (!settings.HasSameCpu(old)) SetCpu(container, settings.CpuRequest);
-        if (!settings.HasSameMemory(old)) SetMemory(container, settings.MemoryRequest, settings.MemoryLimit);
+        if (!settings.HasSameCpu(old)) ContainerEdits.SetCpu(container, settings.CpuRequest);
+        var memory = settings.MemoryLimit ?? DefaultMemoryRequest;
+        if (!settings.HasSameMemory(old)) ContainerEdits.SetMemory(container, memory, settings.MemoryLimit);
         if (settings.HasSameVolumes(old)) return;
         foreach (var name in old.Volumes.Concat(settings.Volumes).Select(volume => volume.Name))
         {
             var path = settings.Volumes.FirstOrDefault(volume => volume.Name == name)?.MountPath;
             var claim = path is null ? null : new JsonObject { ["claimName"] = ClaimOf(name) };
-            SetItem(pod, "volumes", name, "persistentVolumeClaim", claim);
-            SetItem(container, "volumeMounts", name, "mountPath", path);
+            ContainerEdits.SetItem(pod, "volumes", name, "persistentVolumeClaim", claim);
+            ContainerEdits.SetItem(container, "volumeMounts", name, "mountPath", path);
         }
-    }
-
-    public static void SetCpu(JsonObject container, string request) =>
-        container.ObjectOrNew("resources").ObjectOrNew("requests")["cpu"] = request;
-
-    /// <param name="limit">Null removes the limit.</param>
-    public static void SetMemory(JsonObject container, string request, string? limit)
-    {
-        var resources = container.ObjectOrNew("resources");
-        resources.ObjectOrNew("requests")["memory"] = request;
-        if (limit is null) resources.ObjectOrNew("limits").Remove("memory");
-        else resources.ObjectOrNew("limits")["memory"] = limit;
-    }
-
-    /// <summary>Sets a field of a list's named item, or removes the item if the value is null.</summary>
-    public static void SetItem(JsonObject container, string list, string name, string field, JsonNode? value)
-    {
-        var item = container.Items(list).FirstOrDefault(one => one.Text("name") == name);
-        if (value is null) (container[list] as JsonArray)?.Remove(item);
-        else if (item is not null) item[field] = value;
-        else (container[list] ??= new JsonArray()).AsArray().Add(Entry());
-
-        JsonNode Entry() => new JsonObject { ["name"] = name, [field] = value };
     }
 }

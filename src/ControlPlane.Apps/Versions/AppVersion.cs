@@ -33,9 +33,6 @@ internal sealed partial record AppVersion(
     // On the template, so that it is reverted with it.
     private const string SettingsAnnotation = "controlplane.dev/app-settings";
 
-    // Stored in that annotation, beside the settings of the process.
-    private const string AdoptedKey = "adopted";
-
     private const string PortName = StartupRequest.PortName;
 
     /// <summary>The flags that the next deploy defaults to, by annotation.</summary>
@@ -55,14 +52,11 @@ internal sealed partial record AppVersion(
     /// <summary>The UID that owns <c>/app</c> and runs the processes, or null to leave it to the image.</summary>
     public long? UserId { get; init; }
 
-    /// <summary>Whether the app predates releases. It then gets no default build, user or requests.</summary>
-    public bool IsAdopted { get; init; }
+    /// <summary>Must match the marker in <see cref="Flags"/>. <see cref="WithDefaults"/> changes both.</summary>
+    public AppDefaults Defaults { get; init; } = DefaultsTable.Newest;
 
-    /// <summary>
-    /// Whether 0.3 or earlier first deployed the app. Its pods then get the variables of Services, only <c>web</c> gets
-    /// <c>$PORT</c>, and its workers overlap with their successors.
-    /// </summary>
-    public bool HasLegacyDefaults { get; init; }
+    /// <summary>The defaults of the existing Deployments, or null if they are the same. Not stored.</summary>
+    public AppDefaults? PreviousDefaults { get; init; }
 
     /// <summary>The host that checks of <c>web</c> ask for, or null for no check. Not stored.</summary>
     public string? CheckedHost { get; init; }
@@ -85,12 +79,16 @@ internal sealed partial record AppVersion(
         _ => this with { Host = null, Hosts = given },
     };
 
+    public AppVersion WithDefaults(AppDefaults defaults)
+    {
+        var flags = new Dictionary<string, string>(Flags);
+        DefaultsMarkers.SetFlag(flags, defaults);
+        return this with { Defaults = defaults, Flags = flags };
+    }
+
     public string NameOf(string process) => $"{Name}-{process}";
 
     public static string SnapshotPrefix(string app) => $"{app}.config-";
-
-    public static bool PredatesReleases(JsonObject deployment) =>
-        AppliedSettingsOf(deployment).Document.Flag(AdoptedKey) ?? true;
 
     /// <summary>Returns the <see cref="VersionOf"/> in a Deployment's template.</summary>
     public static string VersionIn(JsonObject deployment) =>
@@ -159,9 +157,14 @@ internal sealed partial record AppVersion(
         var annotations = deployment.Metadata().ObjectOrNew("annotations");
         foreach (var (key, value) in Flags) annotations[key] = value;
         if (existing is null) annotations["controlplane.dev/rollback-on-failure"] = "true";
-        if (existing is null && process != Procfile.Web && !HasLegacyDefaults)
+        if (existing is null && process != Procfile.Web && Defaults.StopsWorkersFirst)
         {
             annotations[RolloutOrder.StopFirstAnnotation] = "true";
+        }
+
+        if (existing is not null && process != Procfile.Web)
+        {
+            RolloutOrder.UpdateStopFirst(annotations, PreviousDefaults ?? Defaults, Defaults);
         }
 
         RolloutOrder.SetStrategy(deployment, hasVolume: Settings.Of(process).Volumes.Count > 0);

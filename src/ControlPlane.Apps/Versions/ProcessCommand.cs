@@ -30,7 +30,8 @@ internal static partial class ProcessCommand
         """;
 
     /// <param name="line">A shell command, or <see cref="AppVersion.EntryPoint"/>.</param>
-    public static void Set(JsonObject container, string line)
+    /// <param name="launcher">The words that precede the shell.</param>
+    public static void Set(JsonObject container, string line, string[] launcher)
     {
         if (line == AppVersion.EntryPoint)
         {
@@ -41,8 +42,8 @@ internal static partial class ProcessCommand
         // Kubernetes expands $(NAME) and $$.
         string[] script =
             [SignalForwarder.ReplaceLineEndings("\n"), NeedsShell().IsMatch(line) ? line : $"exec {line}"];
-        container.SetTexts(
-            "command", ["/bin/sh", "-c", .. script.Select(part => ExpandedDollar().Replace(part, _ => "$$"))]);
+        var escaped = script.Select(part => ExpandedDollar().Replace(part, _ => "$$"));
+        container.SetTexts("command", [.. launcher, "/bin/sh", "-c", .. escaped]);
     }
 
     // Lists, pipes, assignments and built-ins. The & of a redirection is none of these.

@@ -16,9 +16,11 @@ internal static class WebDrain
     private const long GraceSeconds = 30;
     private const string Grace = "terminationGracePeriodSeconds";
 
-    public static void Set(JsonObject pod, JsonObject container, ProcessSettings settings)
+    public static void Set(JsonObject pod, JsonObject container, ProcessSettings settings) =>
+        SetSeconds(pod, container, SecondsOf(settings));
+
+    private static void SetSeconds(JsonObject pod, JsonObject container, long seconds)
     {
-        var seconds = SecondsOf(settings);
         var old = SecondsIn(container) ?? 0;
         var afterSignal = (pod.Number(Grace) ?? GraceSeconds) - AddedFor(old);
         var grace = (afterSignal > 0 ? afterSignal : GraceSeconds) + AddedFor(seconds);
@@ -34,6 +36,14 @@ internal static class WebDrain
     {
         var hasNewDefault = SecondsOf(settings) != SecondsOf(old) && SecondsIn(container) == SecondsOf(old);
         if (settings.DrainSeconds != old.DrainSeconds || hasNewDefault) Set(pod, container, settings);
+    }
+
+    /// <summary>Switches between the short and the long default, unless a user has chosen the delay.</summary>
+    public static void ChangeDefault(JsonObject pod, JsonObject container, ProcessSettings settings, bool isLong)
+    {
+        if (settings.DrainSeconds is not null || settings.Volumes.Count > 0) return;
+        if (SecondsIn(container) is not (ShortSeconds or DefaultSeconds)) return;
+        SetSeconds(pod, container, isLong ? DefaultSeconds : ShortSeconds);
     }
 
     private static long? SecondsIn(JsonObject container) =>

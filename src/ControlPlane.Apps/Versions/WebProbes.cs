@@ -43,7 +43,10 @@ internal static class WebProbes
         probe["timeoutSeconds"] = TimeoutSeconds;
         probe["failureThreshold"] = FailureThreshold;
         if (request is null || probe.Object("httpGet") is not { } action) return;
-        foreach (var (name, value) in request.Headers) AppVersion.SetItem(action, "httpHeaders", name, "value", value);
+        foreach (var (name, value) in request.Headers)
+        {
+            ContainerEdits.SetItem(action, "httpHeaders", name, "value", value);
+        }
     }
 
     // Recognizes our probe, and that of 0.3, which had Kubernetes' timeout and threshold and no headers.

@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Client.Configuration;
 
@@ -154,7 +155,7 @@ public sealed class KubeConfig
     {
         try
         {
-            return File.ReadAllBytes(path);
+            return BoundedInput.ReadBytes(path);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -277,7 +278,7 @@ public sealed class KubeConfig
             throw new KubeConfigException($"{file}: user \"{name}\": tokenFile {path} does not exist");
         }
 
-        return () => File.ReadAllText(path).Trim();
+        return () => BoundedInput.ReadText(path).Trim();
     }
 
     /// <summary>

@@ -74,6 +74,9 @@ public sealed class ApiConnection : IDisposable
     /// <summary>If set, requests ask for the <see cref="ServerListHeaders"/>, and it receives the list.</summary>
     internal Action<string>? OnServersListed { get; set; }
 
+    /// <summary>Null unless this is a command's connection.</summary>
+    internal ResponseGuard? Guard { get; init; }
+
     public ClientConfig Config => _config;
 
     /// <summary>
@@ -468,6 +471,11 @@ public sealed class ApiConnection : IDisposable
             var unknown = method == HttpMethod.Get
                 ? ""
                 : "; the change may or may not have been applied, check before you retry";
+            if (Guard is not null && error.InnerException is TimeoutException silence)
+            {
+                return new($"{silence.Message}{unknown}", true, error);
+            }
+
             return new($"the connection to {server.GetLeftPart(UriPartial.Authority)} was lost:"
                 + $" {InnermostMessage(error)}{unknown}", true, error);
         }
@@ -486,11 +494,12 @@ public sealed class ApiConnection : IDisposable
     }
 
     // The handler reports a connect timeout as a cancellation. Treat it as a connection error.
-    private static async Task<HttpResponseMessage> SendOnceAsync(
+    private async Task<HttpResponseMessage> SendOnceAsync(
         HttpMessageInvoker http, HttpRequestMessage request, CancellationToken cancellationToken)
     {
         try
         {
+            if (Guard is not null) return await Guard.SendAsync(http, request, _time, cancellationToken);
             return await http.SendAsync(request, cancellationToken);
         }
         catch (OperationCanceledException timedOut) when (!cancellationToken.IsCancellationRequested)

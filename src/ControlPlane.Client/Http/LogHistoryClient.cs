@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 
@@ -8,6 +7,8 @@ namespace ControlPlane.Client.Http;
 /// <summary>Reads the log history over HTTP.</summary>
 internal sealed class LogHistoryClient(ApiConnection connection) : ILogHistory
 {
+    private const int BufferBytes = 64 << 10;
+
     public async IAsyncEnumerable<HistoryLine> ReadAsync(
         HistoryQuery query, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -20,13 +21,19 @@ internal sealed class LogHistoryClient(ApiConnection connection) : ILogHistory
             ("sinceTime", query.Since is { } since ? Timestamps.FormatNano(since) : null),
             ("untilTime", query.Until is { } until ? Timestamps.FormatNano(until) : null),
             ("grep", query.Grep),
-            ("tailLines", query.Tail?.ToString()));
+            ("tailLines", query.Tail?.ToString()),
+            ("compact", "true"));
         using var response = await connection.SendAsync(
             HttpMethod.Get, path, accept: "*/*", cancellationToken: cancellationToken);
-        using var body = new StreamReader(await response.Content.ReadAsStreamAsync(cancellationToken));
-        while (await body.ReadLineAsync(cancellationToken) is { } line)
+        await using var body = await response.Content.ReadAsStreamAsync(cancellationToken);
+        var decoder = new HistoryDecoder();
+        var buffer = new byte[BufferBytes];
+        while (await body.ReadAsync(buffer, cancellationToken) is > 0 and var count)
         {
-            yield return JsonSerializer.Deserialize(line, HistoryJson.Default.HistoryLine)!;
+            decoder.Add(buffer.AsMemory(0, count));
+            while (decoder.Read() is { } line) yield return line;
         }
+
+        decoder.Complete();
     }
 }

@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Selectors;
 
@@ -55,6 +56,9 @@ public sealed class InformerGroup(IResourceClient client, TimeProvider time, Ran
     public Informer Watch(ResourceKey key) =>
         Watch(key.Resource, new(key.Namespace, null, FieldSelector.ForName(key.Name)));
 
+    /// <summary>Starts an informer for <see cref="InformerViews.Settings"/>.</summary>
+    internal Informer WatchSettings() => Watch(ClusterFeature.Key);
+
     /// <summary>Completes when all informers started so far have loaded their initial lists.</summary>
     public Task WhenSynced(CancellationToken cancellationToken) =>
         Task.WhenAll(_informers.Keys.Select(informer => informer.WhenSynced(cancellationToken)));
@@ -95,4 +99,8 @@ public static class InformerViews
 {
     public static List<T> Views<T>(this Informer informer) where T : class, IResource<T> =>
         [.. informer.Cache.All().Select(item => item.As<T>())];
+
+    /// <summary>Returns the cluster's settings from an informer of ConfigMaps that includes theirs.</summary>
+    internal static ClusterSettings Settings(this Informer informer) =>
+        ClusterSettings.Of(informer.Cache.Get(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name)?.As<ConfigMap>());
 }

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -64,8 +63,8 @@ internal sealed class AcmeSweep
     ];
 
     private static IngressClaims ClaimsIn(World world) => IngressClaims.Of(
-        BuiltInIngress.Select(world.All<IngressView>(), world.All<IngressClassView>()),
-        world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name), world.All<Namespace>(),
+        BuiltInIngress.Select(world.All<IngressView>(), world.All<IngressClassView>(), world.Settings),
+        world.Settings, world.All<Namespace>(),
         world.All<Lease>(BuiltInIngress.Namespace));
 
     private bool IsDue(

@@ -10,11 +10,9 @@ namespace ControlPlane.Controllers.Acme;
 /// Lists the hosts with a certificate on the Ingresses of apps, whose users cannot read the certificates. On other
 /// Ingresses, the annotation would show as drift.
 /// </summary>
-public static class CertifiedHosts
+internal static class CertifiedHosts
 {
-    public const string Annotation = "controlplane.dev/certified-hosts";
-
-    internal static void Sync(Plan plan, World world, IEnumerable<AcmeHost> certified)
+    public static void Sync(Plan plan, World world, IEnumerable<AcmeHost> certified)
     {
         var hosts = certified.SelectMany(host => host.Ingresses, (host, ingress) => (ingress.Metadata.Uid, host.Name))
             .ToLookup(one => one.Uid, one => one.Name);
@@ -22,9 +20,9 @@ public static class CertifiedHosts
         {
             if (ingress.Metadata.Labels?.ContainsKey(AppLabels.App) != true) continue;
             var wanted = hosts.Contains(ingress.Metadata.Uid) ? string.Join(',', hosts[ingress.Metadata.Uid]) : null;
-            if (wanted == ingress.Metadata.Annotations?.GetValueOrDefault(Annotation)) continue;
+            if (wanted == ingress.Metadata.Annotations?.GetValueOrDefault(HostAnnotations.Certified)) continue;
             var patch = new JsonObject();
-            patch.ObjectOrNew("metadata").ObjectOrNew("annotations")[Annotation] = wanted;
+            patch.ObjectOrNew("metadata").ObjectOrNew("annotations")[HostAnnotations.Certified] = wanted;
             plan.Consider(ingress, () => plan.Patch(ingress, patch));
         }
     }

@@ -87,13 +87,15 @@ internal sealed class RolloutStatus
         var subject = current is null
             ? $"Deployment \"{_deployment.Metadata.Name}\""
             : $"ReplicaSet \"{current.Metadata.Name}\"";
-        // A completed rollout stays complete, even if pods fail later.
-        if (_counted.Replicas == _counted.UpdatedReplicas && known?.Reason == "NewReplicaSetAvailable") return;
+        var wasComplete = known?.Reason == "NewReplicaSetAvailable";
+        // A completed rollout stays complete, even if pods fail later. Old pods mean that another one has begun, whose
+        // first status may have been lost in a conflict or with the leader.
+        if (wasComplete && _counted.Replicas == _counted.UpdatedReplicas) return;
         if (IsComplete)
         {
             Set(Progressing, "True", "NewReplicaSetAvailable", $"{subject} has successfully progressed.");
         }
-        else if (HasProgressed)
+        else if (HasProgressed || (wasComplete && !_deployment.Spec.Strategy.IsRecreate))
         {
             if (known is not null) _conditions = _conditions.Remove(known);
             Set(Progressing, "True", "ReplicaSetUpdated", $"{subject} is progressing.");
@@ -134,6 +136,7 @@ internal sealed class RolloutStatus
 
     private void CheckDeadline(Condition known, TimeSpan deadline, string subject)
     {
+        // With Recreate, the time that the old pods take to stop does not count.
         if (known.Reason == "NewReplicaSetAvailable") return;
         if (known.Reason != "ProgressDeadlineExceeded")
         {

@@ -74,9 +74,8 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
         }
 
         var uid = autoscaler.Metadata.Uid;
-        var switches = world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name);
         var reader = new AutoscalerReader(
-            Context.Client, autoscaler, ClusterFeature.ExtendedAutoscaling.IsEnabledIn(switches));
+            Context.Client, autoscaler, world.Settings.IsEnabled(ClusterFeature.ExtendedAutoscaling));
         var spec = JsonSerializer.SerializeToNode(autoscaler, HorizontalPodAutoscaler.TypeInfo)!["spec"]!;
         var inputs = _reads.Poll(
             key, uid + spec.ToJsonString(), canceled => reader.ReadAsync(world, canceled), cancellationToken);

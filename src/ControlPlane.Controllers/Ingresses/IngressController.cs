@@ -48,13 +48,14 @@ internal static class IngressController
     public static Plan Sweep(World world, IngressMemory memory)
     {
         var plan = new Plan();
-        var features = world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name);
-        var isEnabled = ClusterFeature.Ingress.IsEnabledIn(features);
+        var settings = world.Settings;
+        var isEnabled = settings.IsEnabled(ClusterFeature.Ingress);
         SyncClass(plan, world, isEnabled);
-        var served = isEnabled ? BuiltInIngress.Select(world.All<IngressView>(), world.All<IngressClassView>()) : [];
+        var classes = world.All<IngressClassView>();
+        var served = isEnabled ? BuiltInIngress.Select(world.All<IngressView>(), classes, settings) : [];
         var records = world.All<Lease>(BuiltInIngress.Namespace)
             .Where(lease => ClaimRecord.IsRecord(lease.Metadata.Namespace, lease.Metadata.Name)).ToList();
-        var claims = IngressClaims.Of(served, features, served.Count > 0 ? world.All<Namespace>() : [], records);
+        var claims = IngressClaims.Of(served, settings, served.Count > 0 ? world.All<Namespace>() : [], records);
         SyncRecords(plan, claims, records);
         memory.StartSweep();
         var statuses = new IngressStatuses(world, served, claims, memory);

@@ -1,6 +1,5 @@
 using System.Net;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
@@ -22,6 +21,7 @@ internal sealed class IngressStatuses
 
     private readonly World _world;
     private readonly IngressClaims _claims;
+    private readonly List<IngressClassView> _classes;
     private readonly IngressMemory _memory;
     private readonly HashSet<(string?, string)> _served;
     private readonly Dictionary<(string?, string Host, string? Path, bool IsExact), string> _pathOwners = [];
@@ -34,6 +34,7 @@ internal sealed class IngressStatuses
     {
         _world = world;
         _claims = claims;
+        _classes = [.. world.All<IngressClassView>()];
         _memory = memory;
         _hasOutdatedProxy = world.All<Lease>(BuiltInIngress.Namespace).Any(IngressPolicy.IsOutdatedProxy);
         _served = [.. served.Select(ingress => (ingress.Metadata.Namespace, ingress.Metadata.Name))];
@@ -49,7 +50,7 @@ internal sealed class IngressStatuses
                 + $"and run: kubectl label node NAME {BuiltInIngress.NodeLabel}=true"));
         }
 
-        var floating = FloatingAddress.Of(world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name));
+        var floating = world.Settings.FloatingAddress;
         LoadBalancerIngress? shared = null;
 
         // During a restart, a node has two proxies with the same address.
@@ -78,11 +79,17 @@ internal sealed class IngressStatuses
         if (!_served.Contains((ingress.Metadata.Namespace, ingress.Metadata.Name)))
         {
             if (HasOurStatus(ingress)) Write([]);
+            var missing = BuiltInIngress.FindMissingClass(ingress, _classes, _world.Settings);
+            if (missing is not null) Report("Warning", IngressPolicy.NoClassReason, missing);
             return;
         }
 
-        var policy = IngressPolicy.Of(ingress);
-        if (!_hasOutdatedProxy && policy.Denials.Count == 0 && _memory.WasSeen(ingress.Metadata.Uid, NotEnforced))
+        var policy = _claims.PolicyOf(ingress);
+
+        // A feature or another Ingress can lift a denial, which a reader of this Ingress alone cannot see.
+        var isLifted = IngressPolicy.Of(ingress).Denials.Count > 0;
+        if (!_hasOutdatedProxy && policy.Denials.Count == 0
+            && (isLifted || _memory.WasSeen(ingress.Metadata.Uid, NotEnforced)))
         {
             Report("Normal", IngressPolicy.EnforcedReason, "all proxies enforce the access rules");
         }
@@ -227,6 +234,7 @@ internal sealed class IngressStatuses
 
     private static IEnumerable<(string?, string Host, string? Path, bool IsExact)> PathsOf(IngressView ingress) =>
         from rule in ingress.Spec.Rules ?? []
+        where !ingress.IsCanary
         from path in rule.Http?.Paths ?? []
         select (ingress.Metadata.Namespace, rule.Host ?? "", path.Path, path.PathType == "Exact");
 

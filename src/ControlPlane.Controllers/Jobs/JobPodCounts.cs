@@ -108,10 +108,10 @@ internal sealed class JobPodCounts
     };
 
     private bool CarriesCount(Pod pod) =>
-        JobPods.IndexOf(pod) is { } index
+        JobMarkers.IndexOf(pod) is { } index
         && LastFailedOfIndex.TryGetValue(index, out var last) && last.Metadata.Uid == pod.Metadata.Uid
         && !FailedIndexes.Contains(index) && !Completed.Contains(index)
-        && !_pods.Any(other => JobPods.IndexOf(other) == index && Attempt(other) > Attempt(pod));
+        && !_pods.Any(other => JobMarkers.IndexOf(other) == index && Attempt(other) > Attempt(pod));
 
     private void CountReleased()
     {
@@ -161,17 +161,19 @@ internal sealed class JobPodCounts
         // Skip pods without the finalizer. They are either in the status already or were counted as failed while
         // terminating. In the latter case a replacement owns the index, and a late success must not complete it.
         var succeeded = _pods.Where(pod => pod.Status.Phase == PodPhase.Succeeded && JobPods.IsTracked(pod))
-            .Select(JobPods.IndexOf);
+            .Select(JobMarkers.IndexOf);
         Completed = IndexSet.Parse(_job.Status.CompletedIndexes, completions)
+            .Union(JobMarkers.SkippedBy(_job))
             .Union(IndexSet.From(succeeded.OfType<int>(), completions));
         CountedSucceeded = Completed.Count;
         if (_job.Spec.BackoffLimitPerIndex is not { } limit) return;
 
-        var failed = _pods.Where(pod => HasFailed(pod, countsTerminating) && JobPods.IndexOf(pod) is not null).ToList();
-        var lost = failed.Where(pod => JobPods.IsTracked(pod) && IsLastAttempt(pod, limit)).Select(JobPods.IndexOf);
+        var failed = _pods.Where(pod => HasFailed(pod, countsTerminating) && JobMarkers.IndexOf(pod) is not null)
+            .ToList();
+        var lost = failed.Where(pod => JobPods.IsTracked(pod) && IsLastAttempt(pod, limit)).Select(JobMarkers.IndexOf);
         FailedIndexes = IndexSet.Parse(_job.Status.FailedIndexes, completions)
             .Union(IndexSet.From(lost.OfType<int>(), completions));
-        LastFailedOfIndex = failed.GroupBy(pod => JobPods.IndexOf(pod)!.Value)
+        LastFailedOfIndex = failed.GroupBy(pod => JobMarkers.IndexOf(pod)!.Value)
             .ToDictionary(group => group.Key, group => group.MaxBy(Attempt)!);
     }
 

@@ -14,7 +14,7 @@ internal static class JobPods
     /// lost.</summary>
     public const string TrackingFinalizer = "batch.kubernetes.io/job-tracking";
 
-    public const string IndexAnnotation = "batch.kubernetes.io/job-completion-index";
+    public const string IndexAnnotation = JobMarkers.Index;
     private const string FailureCountAnnotation = "batch.kubernetes.io/job-index-failure-count";
     // Users can edit the annotations that hold the counts. The cap keeps a sum of them from overflowing.
     private const int FailureCountMax = int.MaxValue / 4;
@@ -24,25 +24,29 @@ internal static class JobPods
     public static bool IsTracked(Pod pod) => pod.Metadata.Finalizers?.Contains(TrackingFinalizer) == true;
 
     /// <summary>
-    /// Returns whether a node evicted the pod from revocable capacity, or another queue reclaimed it. That causes no
-    /// backoff, because it hits many pods at once, which would pause the whole Job for minutes.
+    /// Returns whether a node evicted the pod from revocable capacity, another queue reclaimed it, or its gang stopped.
+    /// That causes no backoff, because it hits many pods at once, which would pause the whole Job for minutes.
     /// </summary>
     public static bool WasRevoked(Pod pod) =>
-        Reclaiming.WasReclaimed(pod) || (pod.Status.Reason == "Evicted" && IsDisruptedBorrower(pod));
+        Reclaiming.WasReclaimed(pod) || GangStop.IsCompanion(pod) || TaskDisruptions.HasLostPeer(pod)
+        || (pod.Status.Reason == "Evicted" && IsDisruptedBorrower(pod));
+
+    /// <summary>Returns a pod as failed if it exited with 0 when its gang was stopped, so that it runs again.</summary>
+    public static Pod WithGangOutcome(Pod pod) => pod.Status.Phase == PodPhase.Succeeded && GangStop.Includes(pod)
+        ? pod with { Status = pod.Status with { Phase = PodPhase.Failed } }
+        : pod;
 
     /// <summary>Returns whether a pod lost its revocable capacity through no fault of its own.</summary>
     public static bool IsDisruptedBorrower(Pod pod) =>
         Reclaiming.IsRevocable(pod) && pod.Status.Conditions.Find("DisruptionTarget") is { IsTrue: true };
 
-    /// <summary>Returns the completion index, or null if it is missing or malformed.</summary>
-    public static int? IndexOf(Pod pod) => NumberIn(pod, IndexAnnotation);
-
     /// <summary>Returns the number of earlier failures of the pod's index.</summary>
-    public static int FailureCountOf(Pod pod) => Math.Min(NumberIn(pod, FailureCountAnnotation) ?? 0, FailureCountMax);
+    public static int FailureCountOf(Pod pod) =>
+        Math.Min(JobMarkers.NumberIn(pod.Metadata, FailureCountAnnotation) ?? 0, FailureCountMax);
 
     /// <summary>Returns the number of earlier failures of the pod's index that the failure policy ignored.</summary>
     public static int IgnoredFailureCountOf(Pod pod) =>
-        Math.Min(NumberIn(pod, IgnoredFailureCountAnnotation) ?? 0, FailureCountMax);
+        Math.Min(JobMarkers.NumberIn(pod.Metadata, IgnoredFailureCountAnnotation) ?? 0, FailureCountMax);
 
     /// <summary>
     /// Returns the key of the names of new pods. It changes with each failure, so that a replacement does not get the
@@ -121,10 +125,6 @@ internal static class JobPods
         job = job.Replace('.', '-');
         return $"{(job.Length > maxLength ? job[..maxLength] : job)}-{index}";
     }
-
-    private static int? NumberIn(Pod pod, string annotation) =>
-        pod.Metadata.Annotations?.GetValueOrDefault(annotation) is { } text
-            && int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
 
     private static JsonObject ObjectOf(JsonObject parent, string field)
     {

@@ -37,14 +37,14 @@ internal sealed class JobSync
     {
         _plan = plan;
         _job = job;
-        _pods = pods;
+        _pods = TaskDisruptions.Apply(job, [.. pods.Select(JobPods.WithGangOutcome)]);
         _world = world;
         _conditions = job.Status.Conditions;
         _startTime = job.Status.StartTime;
         _replacesOnlyFailed = job.Spec.PodReplacementPolicy == "Failed";
         var decided = JobOutcome.FromStatus(job.Status);
         _counts = JobPodCounts.Of(
-            job, pods, countsTerminating: decided is null ? !_replacesOnlyFailed : !decided.IsSuccess);
+            job, _pods, countsTerminating: decided is null ? !_replacesOnlyFailed : !decided.IsSuccess);
     }
 
     private JobSpec Spec => _job.Spec;
@@ -205,7 +205,7 @@ internal sealed class JobSync
         foreach (var pod in _counts.Active.OrderBy(pod => pod.Metadata.CreationTimestamp)
             .ThenBy(pod => pod.Metadata.Name, StringComparer.Ordinal))
         {
-            var isWanted = JobPods.IndexOf(pod) is { } index && index < Spec.Completions
+            var isWanted = JobMarkers.IndexOf(pod) is { } index && index < Spec.Completions
                 && !_counts.Completed.Contains(index) && !_counts.FailedIndexes.Contains(index) && held.Add(index);
             if (!isWanted) surplus.Add(pod);
         }
@@ -216,8 +216,8 @@ internal sealed class JobSync
     private void CreateIndexed(int missing)
     {
         var busy = _counts.Active.Concat(_replacesOnlyFailed ? _counts.Terminating : [])
-            .Select(JobPods.IndexOf).OfType<int>().ToHashSet();
-        var podsOfIndex = _pods.ToLookup(pod => JobPods.IndexOf(pod) ?? -1);
+            .Select(JobMarkers.IndexOf).OfType<int>().ToHashSet();
+        var podsOfIndex = _pods.ToLookup(pod => JobMarkers.IndexOf(pod) ?? -1);
         if (Spec.BackoffLimitPerIndex is null && IsBackingOff()) return;
         for (var index = 0; index < Spec.Completions && missing > 0; index++)
         {

@@ -15,6 +15,9 @@ internal static class PodFailureRules
     {
         // Losing revocable capacity is expected, and its exit code 137 must not match a rule for real failures.
         if (JobPods.IsDisruptedBorrower(pod)) return ("Ignore", "");
+        // The member that stopped the gang is the one failure.
+        if (GangStop.IsCompanion(pod)) return ("Ignore", "");
+
         // A limit of 0 asks that the work never runs twice.
         var mayRetry = spec.BackoffLimit != 0 && spec.BackoffLimitPerIndex != 0;
         var fallback = mayRetry && Reclaiming.WasReclaimed(pod) ? "Ignore" : "Count";

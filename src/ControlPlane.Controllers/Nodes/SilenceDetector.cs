@@ -64,8 +64,7 @@ internal sealed class SilenceDetector
     {
         var plan = new Plan();
         if (_sweep++ % (1 + (_agents.AgentCount - 1) / PingsPerSweepMax) != 0) return plan;
-        var isEnabled = _nodes.Cache.Count > 1 && ClusterFeature.EarlyReplacement.IsEnabledIn(
-            world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name));
+        var isEnabled = _nodes.Cache.Count > 1 && world.Settings.IsEnabled(ClusterFeature.EarlyReplacement);
         var list = world.Get<Lease>(SuspectList.Key.Namespace, SuspectList.Key.Name);
         var alive = _alive.Keys.Where(name => _alive.TryRemove(name, out _)).ToHashSet();
 

@@ -63,8 +63,7 @@ internal sealed class AttributesClassProtection : KeyedController<string>
     }
 
     // A server of 0.3 would never remove the finalizer.
-    private bool IsRollbackRuledOut() => ClusterFeature.VersionLevel5.IsEnabledIn(
-        _configMaps.Cache.Get(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name)?.As<ConfigMap>());
+    private bool IsRollbackRuledOut() => _configMaps.Settings().IsEnabled(ClusterFeature.VersionLevel5);
 
     private async Task<bool> IsUsedAsync(ResourceObject item, CancellationToken cancellationToken)
     {

@@ -211,8 +211,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         ProvisionDirectory(plan, claim, storageClass, world);
     }
 
-    private static bool SchedulesVolumes(World world) => ClusterFeature.VolumeScheduling.IsEnabledIn(
-        world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name));
+    private static bool SchedulesVolumes(World world) => world.Settings.IsEnabled(ClusterFeature.VolumeScheduling);
 
     private static PersistentVolume? FindVolume(PersistentVolumeClaim claim, World world)
     {

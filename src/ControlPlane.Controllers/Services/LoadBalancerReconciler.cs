@@ -46,7 +46,7 @@ public sealed class LoadBalancerReconciler : IReconciler<Service>
     // Any candidate can become the holder, so all must have opened the ports. With `Local`, that changes too often.
     private static string? FloatingAddressOf(Service service, ObjectName name, World world)
     {
-        var address = FloatingAddress.Of(world.Get<ConfigMap>(ClusterFeature.Key.Namespace, ClusterFeature.Key.Name));
+        var address = world.Settings.FloatingAddress;
         if (address is null || service.Spec.ExternalTrafficPolicy == "Local") return null;
         var candidates = world.All<Node>().Where(one => one.IsReady && FloatingAddress.CanHold(one, address)).ToList();
         return candidates.Count > 0 && candidates.TrueForAll(node => ServicesOn(node).Contains(name)) ? address : null;

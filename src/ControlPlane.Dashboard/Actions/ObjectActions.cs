@@ -40,6 +40,7 @@ internal static class ObjectActions
             [CronJob.Resource] = it => [RunNow(it), Suspend(it)],
             [Job.Resource] = it => [it.Item.As<Job>().IsFinished ? RunAgain(it) : Suspend(it)],
             [Node.Resource] = it => [Cordon(it), Drain(it)],
+            [Workflow.Resource] = it => [RunWorkflow(it), Suspend(it)],
             [WorkflowRun.Resource] = it => [StopOrRetry(it)],
         }.ToFrozenDictionary();
 
@@ -132,8 +133,9 @@ internal static class ObjectActions
     {
         var isSuspended = target.Document.Flag("spec", "suspend") == true;
         var patch = target.Spec("suspend", !isSuspended);
+        var type = target.Item.Resource == Workflow.Resource ? " --type merge" : "";
         return new("pause", isSuspended ? "Resume" : "Suspend",
-            $"{target.Command("patch")} -p '{patch.Patch.ToJsonString()}'", patch);
+            $"{target.Command("patch")} -p '{patch.Patch.ToJsonString()}'{type}", patch);
     }
 
     private static ObjectAction RunNow(Target target)
@@ -154,6 +156,14 @@ internal static class ObjectActions
         {
             IsRemedy = true,
         };
+    }
+
+    private static ObjectAction RunWorkflow(Target target)
+    {
+        var place = target.Item.Namespace!;
+        var run = target.Item.As<Workflow>().ToRunDocument(name: null, scheduledTime: null);
+        var command = $"controlplane workflow run -n {place} {target.Item.Name}";
+        return new("run", "Run now", command, new CreateChange(WorkflowRun.Resource, place, run));
     }
 
     // Runs a copy, so that the finished Job keeps its pods and logs.

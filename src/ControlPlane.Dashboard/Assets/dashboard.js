@@ -1,16 +1,30 @@
 // Logs in with the ticket from a login link, then keeps the page in sync with the server's rendering.
-import { readLines } from '/tools/requests.js';
+import { SILENCE_MS_MAX, stream } from './tools/connection.js';
+import { morph } from './tools/morph.js';
+import { request } from './tools/requests.js';
 
 const find = id => document.getElementById(id);
 function setState(text) {
   find('state').textContent = text;
-  find('state').classList.toggle('live', text === 'live' || text.startsWith('Done'));
+  find('state').classList.toggle('live', text === 'live');
 }
+
+// The outcome of the last action. An unknown one stays until the next action.
+let fading;
+function showNotice(text, isDone) {
+  clearTimeout(fading);
+  find('notice').textContent = text;
+  find('notice').className = isDone ? 'fine' : 'warn';
+  if (isDone) fading = setTimeout(() => showNotice(''), 8000);
+}
+
 const storage = window.localStorage;
+const RECONNECTING = 'connection lost, reconnecting';
 const texts = {};
 let listening = new AbortController();
 
 function showLogin(reason) {
+  for (const open of document.querySelectorAll('dialog[open]')) open.close();
   storage.removeItem('session');
   find('reason').textContent = reason;
   find('login').hidden = false;
@@ -31,32 +45,6 @@ async function redeem() {
     return '';
   }
   return 'This link was already used, has expired, or is for another cluster.';
-}
-
-const openStream = (path, signal) => fetch(`${path}?at=${encodeURIComponent(location.pathname + location.search)}`,
-  { headers: { Authorization: `Bearer ${storage.getItem('session')}` }, signal });
-
-function copyAttributes(now, next) {
-  for (const name of next.getAttributeNames()) {
-    if (now.getAttribute(name) !== next.getAttribute(name)) now.setAttribute(name, next.getAttribute(name));
-  }
-  for (const name of now.getAttributeNames()) {
-    if (!next.hasAttribute(name) && !(now.nodeName === 'DETAILS' && name === 'open')) now.removeAttribute(name);
-  }
-}
-
-// Patches one DOM tree to match another in place, preserving focus, open details and text selection.
-function morph(now, next) {
-  if (next.nodeType === Node.ELEMENT_NODE) copyAttributes(now, next);
-  const children = [...next.childNodes];
-  children.forEach((child, index) => {
-    const old = now.childNodes[index];
-    if (!old) now.append(child);
-    else if (old.nodeName !== child.nodeName) old.replaceWith(child);
-    else if (child.nodeType === Node.ELEMENT_NODE) morph(old, child);
-    else if (old.data !== child.data) old.data = child.data;
-  });
-  while (now.childNodes.length > children.length) now.lastChild.remove();
 }
 
 // The time in the page's URL, or null for the live view.
@@ -145,15 +133,6 @@ document.addEventListener('change', ({ target }) => {
 });
 addEventListener('setparam', ({ detail }) => goTo(detail.name, detail.value));
 
-// A click on an app's chart shows the log up to the end of that step.
-document.addEventListener('click', ({ target, clientX }) => {
-  const chart = target.closest?.('svg[data-start]');
-  if (!chart) return;
-  const { left, width } = chart.getBoundingClientRect();
-  const steps = Math.ceil((clientX - left) / width * chart.dataset.count);
-  goTo('until', new Date(Date.parse(chart.dataset.start) + steps * chart.dataset.step * 1000).toISOString());
-});
-
 function showSteps(steps) {
   for (const { id, start, removed, lines } of steps) {
     const old = texts[id] ?? [];
@@ -168,6 +147,7 @@ function showSteps(steps) {
   if (steps.length > 0) whenShown();
   openFirstResult();
   highlightNodes();
+  if (document.querySelector('[data-plot]')) import('./tools/charts.js').then(({ drawCharts }) => drawCharts(), () => {});
 }
 
 const units = [[86400, 'd'], [3600, 'h'], [60, 'min'], [1, 's']];
@@ -190,37 +170,40 @@ function showAges(root) {
   }
 }
 
-// The server sends a keep-alive every ten seconds. A host that lost power never closes the connection.
-const SILENCE_MS_MAX = 25_000;
-
-// Keeps one stream open, reconnecting as needed. Each new stream starts from empty content.
-async function follow(path, onLines, begin, onState) {
+// Keeps the page's stream open, reconnecting as needed. Each new stream starts from empty content.
+async function follow() {
   for (;;) {
     const signal = listening.signal;
     const silence = new AbortController();
     let watchdog;
     const heard = () => {
       clearTimeout(watchdog);
-      watchdog = setTimeout(() => silence.abort(), SILENCE_MS_MAX);
+      watchdog = setTimeout(() => {
+        setState(RECONNECTING);
+        silence.abort();
+      }, SILENCE_MS_MAX);
     };
     try {
       heard();
-      const response = await openStream(path, AbortSignal.any([signal, silence.signal]));
-      if (response.status === 401) return showLogin('Your session has ended.');
-      if (response.ok) {
-        begin();
-        onState(shownTime() ? 'past' : 'live');
-        await readLines(response.body, lines => {
+      const status = await stream('/live', { at: location.pathname + location.search }, {
+        signal: AbortSignal.any([signal, silence.signal]),
+        onStart() {
+          for (const id of Object.keys(texts)) delete texts[id];
+          setState(shownTime() ? 'past' : 'live');
+        },
+        onLines(steps) {
           heard();
-          onLines(lines);
-        });
-      }
+          showSteps(steps);
+        },
+      });
+      if (status === 401) return showLogin('Your session has ended.');
     } catch {
       // The server is unreachable, or the user changed the filter. The next iteration reconnects.
+    } finally {
+      clearTimeout(watchdog);
     }
-    clearTimeout(watchdog);
     if (signal.aborted) continue;
-    onState('connection lost, reconnecting');
+    setState(RECONNECTING);
     await new Promise(resolve => setTimeout(resolve, 1000));
   }
 }
@@ -290,12 +273,17 @@ document.addEventListener('click', event => {
 
 // Every action first opens a confirmation dialog with its effect and the equivalent shell command.
 const dialog = find('ask');
+const ACTION_MS_MAX = 30_000;
+// These respond only once a release is ready, or a backup is stored.
+const APP_ACTION_MS_MAX = 30 * 60_000;
+const UNKNOWN = 'The outcome is unknown; check the object before you try again.';
 let pending;
 function openDialog({ do: name, of, command, number, revision }, label) {
   const isEdit = name === 'edit';
   const isVariable = name === 'app-set';
   const hasPlan = name === 'drain' || name === 'revert';
-  pending = { name, of, revision: Number(revision ?? 0), isPreviewed: !isEdit && !hasPlan,
+  showNotice('');
+  pending = { name, of, closing: new AbortController(), revision: Number(revision ?? 0), isPreviewed: !isEdit && !hasPlan,
     before: find('yaml')?.querySelector('.yaml')?.textContent };
   find('question').textContent = isVariable ? label : `${label}: ${of.split('/').at(-1)}`;
   find('variable').hidden = find('variable').disabled = !isVariable;
@@ -322,18 +310,26 @@ async function act(isTrial) {
   const now = pending;
   const { name, of, before, revision } = now;
   find('go').disabled = true;
-  if (name === 'rollback') showResult('Rolling back. This continues if you close the dialog.');
-  if (name.startsWith('app-')) showResult('In progress. This continues if you close the dialog.');
+  if (name === 'rollback') showResult('Rolling back. Once started, this continues if you close the dialog.');
+  if (name.startsWith('app-')) showResult('In progress. Once started, this continues if you close the dialog.');
   const variable = name === 'app-set' ? { name: find('variable-name').value.trim(), value: find('variable-value').value } : {};
+  const isLong = name === 'rollback' || name.startsWith('app-');
+  const question = find('question').textContent;
   try {
-    const response = await fetch(`/do?at=${encodeURIComponent(of)}`, {
+    // An aborted request is never sent later, even if it still waits for a connection.
+    const response = await request('/do', { at: of }, {
       method: 'POST',
-      headers: { Authorization: `Bearer ${storage.getItem('session')}`, 'Content-Type': 'application/json' },
+      signal: AbortSignal.any([now.closing.signal, AbortSignal.timeout(isLong ? APP_ACTION_MS_MAX : ACTION_MS_MAX)]),
       body: JSON.stringify({ do: name, number: find('count').hidden ? null : find('number').valueAsNumber, isTrial,
         ...variable, revision, before: name === 'edit' ? before : null, after: name === 'edit' ? find('text').value : null }),
     });
     if (now !== pending || !dialog.open) return;
-    if (!response.ok) return showResult(await response.text() || `The server returned ${response.status}.`);
+    if (!response.ok) {
+      const isText = response.headers.get('Content-Type')?.startsWith('text/plain');
+      const reason = (isText && await response.text()) || `The server returned ${response.status}.`;
+      // A proxy's error, or a write that timed out.
+      return showResult(response.status >= 502 && !isTrial ? `${reason}\n${UNKNOWN}` : reason);
+    }
     const { text, isDone } = await response.json();
     showResult(text);
     if (isTrial) {
@@ -341,15 +337,15 @@ async function act(isTrial) {
       if (name === 'edit') find('go').textContent = 'Save';
     } else if (isDone) {
       dialog.close();
-      setState(text);
-      setTimeout(() => { if (find('state').textContent === text) setState('live'); }, 8000);
+      showNotice(text, true);
     } else {
       // A drain continues for as long as its dialog is open.
       setTimeout(() => { if (now === pending && dialog.open) act(false); }, 2000);
       return;
     }
   } catch {
-    showResult('The server is not responding; try again.');
+    if (!now.closing.signal.aborted) showResult(`The server is not responding. ${isTrial ? 'Try again.' : UNKNOWN}`);
+    else if (!isTrial) showNotice(`${question} was closed before the server responded. ${UNKNOWN}`);
   } finally {
     find('go').disabled = false;
     // A button loses focus while it is disabled.
@@ -365,8 +361,17 @@ dialog.addEventListener('submit', event => {
   event.preventDefault();
   act(!pending.isPreviewed);
 });
-dialog.addEventListener('close', () => { find('variable-name').value = find('variable-value').value = ''; });
-find('leave').addEventListener('click', () => dialog.close());
+dialog.addEventListener('close', () => {
+  // This event comes late, so the next action may have opened the dialog again.
+  if (dialog.open) return;
+  pending.closing.abort();
+  find('variable-name').value = find('variable-value').value = '';
+});
+dialog.addEventListener('cancel', () => pending.closing.abort());
+find('leave').addEventListener('click', () => {
+  pending.closing.abort();
+  dialog.close();
+});
 find('text').addEventListener('input', () => {
   pending.isPreviewed = false;
   find('go').textContent = 'Check';
@@ -392,14 +397,14 @@ async function goHome() {
   const isStart = !sessionStorage.getItem('visited');
   sessionStorage.setItem('visited', 'true');
   if (!isStart || location.pathname + location.search !== '/') return;
-  const response = await openStream('/home');
+  const response = await request('/home');
   if (await response.text() === '/apps') location.replace('/apps');
 }
 
 const problem = await redeem().catch(() => 'The server is not responding; reload the page.');
 if (storage.getItem('session')) {
   goHome().catch(() => {});
-  follow('/live', showSteps, () => { for (const id of Object.keys(texts)) delete texts[id]; }, setState);
+  follow();
   document.body.dataset.session = 'open';
   dispatchEvent(new Event('session'));
 } else {

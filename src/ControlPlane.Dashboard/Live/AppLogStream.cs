@@ -1,8 +1,8 @@
+using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Dashboard.Pages;
-using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
 
@@ -10,7 +10,7 @@ namespace ControlPlane.Dashboard.Live;
 /// Streams an app's stored log to one browser: the last lines that match <c>grep</c>, and then new ones until the
 /// page's end time. With <c>download=true</c> it sends more lines, and does not follow.
 /// </summary>
-internal sealed class AppLogStream(HttpContext context, PageView view, DashboardSession session, TimeProvider time)
+internal sealed class AppLogStream(StreamOutput output, PageView view, DashboardSession session, TimeProvider time)
 {
     private const long TailLines = 2000;
     private const long DownloadLines = 10_000;
@@ -22,32 +22,39 @@ internal sealed class AppLogStream(HttpContext context, PageView view, Dashboard
 
     private readonly HashSet<(DateTimeOffset Time, string? Log, long Offset, int TextHash)> _sent = [];
     private readonly HashSet<string> _notices = [];
+    private readonly StringBuilder _batch = new();
 
     /// <exception cref="ApiException">403 if the user may not read the log.</exception>
     public async Task SendAsync(CancellationToken cancellationToken)
     {
         session.User.Require(view.App!.LogPermission);
-        var isDownload = context.Request.Query["download"] == "true";
+        var isDownload = output.IsDownload;
         var query = new HistoryQuery(view.App.Namespace)
         {
             Source = view.LogSource,
             Until = view.Until,
-            Grep = context.Request.Query["grep"] is [{ Length: > 0 } text] ? text : null,
+            Grep = output.Grep is { Length: > 0 } text ? text : null,
             Tail = isDownload ? DownloadLines : TailLines,
         };
-        context.Response.ContentType = "application/x-ndjson";
-        await context.Response.Body.FlushAsync(cancellationToken);
+        await output.WriteAsync("", cancellationToken);
         while (session.IsActive && session.User.May(view.App.LogPermission))
         {
             var next = time.GetUtcNow() - Overlap;
             if (await TryCopyAsync(query, cancellationToken)) query = query with { Since = next };
 
             // An empty line tells the browser that the search has ended, and finds a dead connection.
-            await context.Response.WriteAsync("\n", cancellationToken);
+            _batch.Append('\n');
+            await FlushAsync(cancellationToken);
             if (isDownload || query.Since >= query.Until) return;
             _sent.RemoveWhere(line => line.Time < query.Since);
             await Task.Delay(PollInterval, time, cancellationToken);
         }
+    }
+
+    private async Task FlushAsync(CancellationToken cancellationToken)
+    {
+        await output.WriteAsync(_batch.ToString(), cancellationToken);
+        _batch.Clear();
     }
 
     private async Task<bool> TryCopyAsync(HistoryQuery query, CancellationToken cancellationToken)
@@ -77,7 +84,8 @@ internal sealed class AppLogStream(HttpContext context, PageView view, Dashboard
         {
             var line = new LogLine(label, text, at.ToUnixTimeMilliseconds());
             var json = JsonSerializer.Serialize(line, LiveJson.Default.LogLine);
-            return context.Response.WriteAsync(json + "\n", cancellationToken);
+            _batch.Append(json).Append('\n');
+            return _batch.Length < StreamOutput.BatchCharsMax ? Task.CompletedTask : FlushAsync(cancellationToken);
         }
     }
 }

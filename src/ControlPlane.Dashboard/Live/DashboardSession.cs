@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>The authenticated session of one request.</summary>
+/// <summary>The authenticated session of one request or hub connection.</summary>
 internal sealed class DashboardSession : IDisposable
 {
     private readonly IDashboardLogin _login;
@@ -18,11 +18,14 @@ internal sealed class DashboardSession : IDisposable
         _login = login;
         _token = token;
         User = user;
+        Identity = identity;
         Audience = user.IsAdministrator ? "" : identity;
         _revocation = user.WatchRevocation(() => _isRevoked = true);
     }
 
     public IDashboardUser User { get; }
+
+    public string Identity { get; }
 
     /// <summary>Equal for sessions that see the same pages.</summary>
     public string Audience { get; }
@@ -47,22 +50,29 @@ internal sealed class DashboardSession : IDisposable
     public static async Task<DashboardSession?> OpenAsync(
         HttpContext context, string token, IDashboardLogin login, DashboardSources sources)
     {
+        var (session, status) = await FindAsync(token, login, sources, context.RequestAborted);
+        if (session is null) context.Response.StatusCode = status;
+        return session;
+    }
+
+    /// <summary>Returns the session of a token, or else the status code of the rejection.</summary>
+    public static async Task<(DashboardSession? Session, int Status)> FindAsync(
+        string token, IDashboardLogin login, DashboardSources sources, CancellationToken cancellationToken)
+    {
         try
         {
             if (login.IdentityOf(token) is { } identity && sources.UserOf(identity) is var user
-                && !await user.IsRevokedAsync(context.RequestAborted))
+                && !await user.IsRevokedAsync(cancellationToken))
             {
-                return new(login, token, identity, user);
+                return (new DashboardSession(login, token, identity, user), StatusCodes.Status200OK);
             }
 
-            context.Response.StatusCode = StatusCodes.Status401Unauthorized;
+            return (null, StatusCodes.Status401Unauthorized);
         }
         catch (ApiException unavailable)
         {
-            context.Response.StatusCode = unavailable.Status.Code;
+            return (null, unavailable.Status.Code);
         }
-
-        return null;
     }
 
     public void Dispose() => _revocation?.Dispose();

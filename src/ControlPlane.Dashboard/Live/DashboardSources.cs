@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Live;
 
@@ -15,4 +16,14 @@ namespace ControlPlane.Dashboard.Live;
 public sealed record DashboardSources(
     IResourceClient Client, IPodLogs Logs, Func<ResourceRegistry> Kinds, Func<JsonNode, string> ToYaml,
     Func<string, JsonObject> FromYaml, Func<string, IDashboardUser> UserOf,
-    Func<(long Oldest, long Newest)> Revisions, IServerAccess Server, IUsageHistory UsageHistory);
+    Func<(long Oldest, long Newest)> Revisions, IServerAccess Server, IUsageHistory UsageHistory)
+{
+    /// <summary>The server's watch, which the API's problems share. If null, the dashboard starts its own.</summary>
+    internal ClusterWatch? Watch { get; init; }
+
+    /// <summary>Starts the audit record of a hub's stream, from its user's identity, path and query.</summary>
+    internal Func<string, string, string, StreamAudit?>? Audit { get; init; }
+}
+
+/// <param name="OnEnded">Takes the status code.</param>
+internal sealed record StreamAudit(Action OnStarted, Action<int> OnEnded);

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
@@ -12,10 +11,8 @@ namespace ControlPlane.Dashboard.Live;
 
 /// <summary>Reads the data that a page needs in addition to the <see cref="ClusterSnapshot"/>.</summary>
 internal sealed class PageReader(
-    DashboardSources sources, ObjectHistory history, RevisionTimes revisions, UsageSampler usage, TimeProvider time)
+    DashboardSources sources, ObjectHistory history, UsageSampler usage, TimeProvider time)
 {
-    private const int ShareCount = 30;
-
     // In a larger cluster, the overview and the table of nodes have usage only while the map is colored by it.
     private const int MeasuredNodesMax = 300;
 
@@ -77,23 +74,7 @@ internal sealed class PageReader(
         PageView view, IDashboardUser user, CancellationToken cancellationToken)
     {
         var usages = await sources.Client.ListAsync<QueueUsage>(ListQuery.All, cancellationToken);
-        view = view with { QueueUsages = usages.FindAll(one => user.May(ViewerPermission.On("get", one.ToKey()))) };
-        if (!user.May(new("list", Queue.Resource, null))) return view;
-        return view with { Shares = await SharesAsync(view.At ?? time.GetUtcNow(), cancellationToken) };
-    }
-
-    private async Task<ILookup<string, double>> SharesAsync(DateTimeOffset end, CancellationToken cancellationToken)
-    {
-        var rows = new List<QueueRow>();
-        for (var back = ShareCount - 1; back >= 0; back--)
-        {
-            if (revisions.Find(end - RevisionTimes.Retention * back / ShareCount) is not { } moment
-                || moment.Revision < sources.Revisions().Oldest) continue;
-            var queues = await sources.Client.ListAsync(
-                Queue.Resource, ListQuery.All with { AtRevision = moment.Revision }, cancellationToken);
-            rows.AddRange(queues.Items.Select(QueueRow.Of));
-        }
-
-        return rows.ToLookup(row => row.Name, row => row.SharePercent);
+        var visible = usages.FindAll(one => user.May(ViewerPermission.On("get", one.ToKey())));
+        return view with { QueueUsages = visible, Shares = new(visible, view.At ?? time.GetUtcNow()) };
     }
 }

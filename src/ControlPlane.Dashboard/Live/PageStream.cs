@@ -1,9 +1,7 @@
-using System.IO.Compression;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
-using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
 
@@ -40,16 +38,13 @@ internal sealed class PageStream(
     }
 
     public async Task SendAsync(
-        HttpContext context, PageView view, DashboardSession session, CancellationToken cancellationToken)
+        StreamOutput output, PageView view, DashboardSession session, CancellationToken cancellationToken)
     {
         var past = view.At is { } at && revisions.Find(at) is { } moment
             ? await cluster.ReadAsync(moment.Revision, moment.Time, cancellationToken) : null;
         var page = Join(view, session, past);
         try
         {
-            // A writer closes its stream synchronously, which Kestrel forbids when gzip writes its trailer.
-            await using var body = BodyOf(context);
-            await using var browser = new StreamWriter(body, leaveOpen: true);
             var texts = page.Sections.Select(section => new SectionText(section.Id)).ToList();
             var sentAt = time.GetUptime();
             // The browser reconnects when the stream ends.
@@ -60,8 +55,7 @@ internal sealed class PageStream(
                 var steps = string.Concat(texts.Zip(sections, (text, lines) => text.StepsTo(lines)));
                 if (steps.Length > 0 || time.GetUptime() - sentAt >= KeepAliveInterval)
                 {
-                    await browser.WriteLineAsync(steps.AsMemory(), cancellationToken);
-                    await browser.FlushAsync(cancellationToken);
+                    await output.WriteAsync(steps + "\n", cancellationToken);
                     sentAt = time.GetUptime();
                 }
 
@@ -79,18 +73,6 @@ internal sealed class PageStream(
 
     private static (string, string, string) KeyOf(PageView view, DashboardSession session) =>
         (view.Address, view.KindVersion, session.Audience);
-
-    private static Stream BodyOf(HttpContext context)
-    {
-        context.Response.ContentType = "application/x-ndjson";
-        if (!context.Request.GetTypedHeaders().AcceptEncoding.Any(one => one.Value == "gzip" && one.Quality != 0))
-        {
-            return context.Response.Body;
-        }
-
-        context.Response.Headers.ContentEncoding = "gzip";
-        return new GZipStream(context.Response.Body, CompressionLevel.Fastest, leaveOpen: true);
-    }
 
     private OpenPage Join(PageView view, DashboardSession session, ClusterSnapshot? past)
     {

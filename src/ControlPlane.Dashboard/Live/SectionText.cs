@@ -63,6 +63,8 @@ internal sealed record LogLine(string? Pod, string Text, long Time);
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(SectionStep))]
 [JsonSerializable(typeof(LogLine))]
+[JsonSerializable(typeof(StreamChunk))]
+[JsonSerializable(typeof(string))]
 [JsonSerializable(typeof(ActionRequest))]
 [JsonSerializable(typeof(ActionResponse))]
 [JsonSerializable(typeof(ApplyResponse))]

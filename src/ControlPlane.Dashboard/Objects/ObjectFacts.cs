@@ -52,7 +52,7 @@ internal static class ObjectFacts
         ["daemonsets.apps"] = [("Update strategy", "spec.updateStrategy.type")],
         ["jobs.batch"] =
         [
-            ("Parallelism", "spec.parallelism"), ("Active", "status.active"), ("Failed", "status.failed"),
+            ("Parallelism", "spec.parallelism"), ("Failed", "status.failed"),
             ("Backoff limit", "spec.backoffLimit"), ("Completion mode", "spec.completionMode"),
         ],
         ["cronjobs.batch"] =
@@ -63,7 +63,7 @@ internal static class ObjectFacts
         ["queues.controlplane.dev"] =
         [
             ("Guarantee", "spec.guarantee"), ("Limit", "spec.limit"), ("Borrowing", "spec.borrowing"),
-            ("Requested", "status.used"), ("Pending", "status.waiting"), ("Held back", "status.heldBack"),
+            ("Used", "status.used"), ("Waiting for", "status.waiting"), ("Held back", "status.heldBack"),
         ],
         ["namespaces"] = [],
         ["resourcequotas"] = [],

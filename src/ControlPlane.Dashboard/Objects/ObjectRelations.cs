@@ -32,7 +32,7 @@ internal static class ObjectRelations
         var children = cluster.OwnedBy(item.Uid).Where(child => child.Pod is null)
             .OrderByDescending(child => child.Created).ThenBy(child => child.Key.Name, StringComparer.Ordinal)
             .Select(child => new RelatedObject("Owns", child.Key,
-                child.View is CustomView ? "" : new WorkItem(child, [], []).State));
+                child.View is CustomView ? "" : cluster.SubtreeOf(child).State));
         return ReferencesOf(item, document, catalog)
             .Select(one => IsMissing(one.Key) ? one with { Remark = Missing } : one)
             .Concat(Placement(item, document, cluster)).Concat(children).Concat(Selected(item, document, cluster))

@@ -37,6 +37,8 @@ public sealed record PageView(
     private static readonly ImmutableArray<PageSection> ObjectSections =
     [
         new("verdict", typeof(ObjectSummary), IsWide: true), new("steps", typeof(WorkflowGraph), IsWide: true),
+        new("indexes", typeof(IndexGrid), IsWide: true), new("runs", typeof(WorkflowRunTable), IsWide: true),
+        new("waiting", typeof(WaitingLine), IsWide: true), new("running", typeof(QueueWorkloads), IsWide: true),
         new("usage", typeof(UsageCharts)), new("sizing", typeof(RightSizing)),
         new("parts", typeof(ObjectPods)), new("tables", typeof(ObjectTables)), new("index", typeof(KindIndex)),
         new("changes", typeof(ObjectChanges)), new("events", typeof(ObjectEvents)), new("yaml", typeof(ObjectYaml)),
@@ -71,8 +73,11 @@ public sealed record PageView(
     /// <summary>The usage of <see cref="Item"/>, or of all nodes. Null if the page shows none.</summary>
     public UsageHistory? Usage { get; init; }
 
-    /// <summary>On the queues page, each queue's share in percent over the last few minutes.</summary>
-    public ILookup<string, double>? Shares { get; init; }
+    /// <summary>On the queues page, the charts of <see cref="QueueUsages"/>.</summary>
+    internal ShareHistory? Shares { get; init; }
+
+    /// <summary>The requested page of a Job's indexes, starting at 1.</summary>
+    internal int IndexPageNumber { get; init; } = 1;
 
     /// <summary>On the queues page, the usage that the viewer may read.</summary>
     internal IReadOnlyList<QueueUsage> QueueUsages { get; init; } = [];
@@ -146,6 +151,7 @@ public sealed record PageView(
             Sort = Value("sort"),
             Period = Value("period"),
             PageNumber = int.TryParse(Value("page"), out var number) ? number : 1,
+            IndexPageNumber = int.TryParse(Value("indexes"), out var indexPage) ? indexPage : 1,
         };
         if (ObjectAddresses.Find(path, kinds) is { } key)
         {
@@ -204,8 +210,9 @@ public sealed record PageView(
         "/nodes" => [new("map", typeof(NodeMap)), new("nodes", typeof(NodeTable))],
         "/queues" =>
         [
+            new("pool", typeof(PoolBars)), new("waiting", typeof(WaitingLine)), new("history", typeof(ShareCharts)),
             new("shares", typeof(QueueTable)), new("frameworks", typeof(FrameworkTable)),
-            new("hours", typeof(QueueHours)), new("waiting", typeof(PendingPods)),
+            new("hours", typeof(QueueHours)),
         ],
         "/cluster" => [new("facts", typeof(ServerStatus)), new("events", typeof(EventTable))],
         "/packing" => [new("packing", typeof(PackingView))],

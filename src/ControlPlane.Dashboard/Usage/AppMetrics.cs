@@ -25,6 +25,9 @@ internal sealed record ChartPeriod(string Name, string Label, int Minutes, int S
 /// <param name="Used">The mean CPU and the peak memory. Null if no pod was measured.</param>
 internal sealed record AppPoint(ServiceTraffic Traffic, ComputeAmounts? Used);
 
+/// <summary>The memory of a process's largest pod, and its limit, in bytes for each step.</summary>
+internal sealed record ProcessMemory(string Name, List<double?> Peaks, List<double?> Limits);
+
 /// <summary>An app's metrics over one period, added up over all nodes.</summary>
 /// <param name="Points">One for each step, from the first with a sample on. Empty without any.</param>
 /// <param name="Notices">What is missing, and why.</param>
@@ -33,6 +36,14 @@ internal sealed record AppMetrics(
 {
     // A chart of a new app starts with it, but is not stretched further than this.
     private const int PointsMin = 5;
+
+    // More marks than these would be a solid line.
+    private const int ExitsMax = 300;
+
+    public List<ProcessMemory> Processes { get; private init; } = [];
+
+    /// <summary>The latest exits, oldest first.</summary>
+    public List<(string Process, ChartMark Mark)> Exits { get; private init; } = [];
 
     public DateTimeOffset End => Start + (Step * Points.Count);
 
@@ -55,6 +66,7 @@ internal sealed record AppMetrics(
 
             var step = steps[(sample.Minute - firstMinute) / period.StepMinutes] ??= new();
             if (sample.Kind == AppSample.Usage) step.AddUsage(sample, line.Node);
+            step.AddProcess(sample);
             if (sample.Kind != AppSample.Traffic) continue;
             step.AddTraffic(sample);
             total.AddTraffic(sample);
@@ -63,8 +75,19 @@ internal sealed record AppMetrics(
         var first = Array.FindIndex(steps, step => step is not null);
         var skipped = first < 0 ? steps.Length : Math.Min(first, steps.Length - PointsMin);
         var start = DateTimeOffset.FromUnixTimeSeconds(firstMinute * 60) + (skipped * period.Step);
-        var points = steps.Skip(skipped).Select(step => (step ?? new StepSums()).ToPoint()).ToList();
-        return new(start, period.Step, points, total.ToPoint().Traffic, notices);
+        var shown = steps.Skip(skipped).Select(step => step ?? new StepSums()).ToList();
+        var names = shown.SelectMany(step => step.Memory.Keys).Distinct().Order(StringComparer.Ordinal);
+        return new(start, period.Step, shown.ConvertAll(step => step.ToPoint()), total.ToPoint().Traffic, notices)
+        {
+            Processes = [.. names.Select(name => MemoryOf(name, shown))],
+            Exits = [.. shown.SelectMany(step => step.Exits).TakeLast(ExitsMax)],
+        };
+    }
+
+    private static ProcessMemory MemoryOf(string process, List<StepSums> steps)
+    {
+        var samples = steps.ConvertAll(step => step.Memory.GetValueOrDefault(process));
+        return new(process, samples.ConvertAll(one => one.Peak), samples.ConvertAll(one => one.Limit));
     }
 
     private sealed class StepSums
@@ -72,6 +95,29 @@ internal sealed record AppMetrics(
         private readonly long[] _row = new long[ServiceTraffic.RowLength];
         private readonly Dictionary<(long Minute, string? Node), long> _peakBytes = [];
         private double _cpuMilliseconds;
+
+        public Dictionary<string, (double? Peak, double? Limit)> Memory { get; } = [];
+
+        public HashSet<(string Process, ChartMark Mark)> Exits { get; } = [];
+
+        public void AddProcess(AppSample sample)
+        {
+            if (NameAfter(AppSample.MemoryPrefix) is { } measured)
+            {
+                if (ValueAt(0) < Memory.GetValueOrDefault(measured).Peak) return;
+                Memory[measured] = (ValueAt(0), ValueAt(1) > 0 ? ValueAt(1) : null);
+            }
+            else if (NameAfter(AppSample.ExitPrefix) is { } exited && Exits.Count < ExitsMax)
+            {
+                var time = (sample.Minute * 60) + ValueAt(0);
+                Exits.Add((exited, ChartMark.OfExit(time, exited, ValueAt(1), isOomKill: ValueAt(2) == 1)));
+            }
+
+            long ValueAt(int index) => sample.Values.ElementAtOrDefault(index);
+
+            string? NameAfter(string prefix) =>
+                sample.Kind.StartsWith(prefix, StringComparison.Ordinal) ? sample.Kind[prefix.Length..] : null;
+        }
 
         public void AddTraffic(AppSample sample)
         {

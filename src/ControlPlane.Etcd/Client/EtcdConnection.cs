@@ -1,7 +1,6 @@
 using System.Net.Security;
 using ControlPlane.Etcd.Protocol;
 using ControlPlane.Platform;
-using ControlPlane.Replica;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Grpc.Net.Client;

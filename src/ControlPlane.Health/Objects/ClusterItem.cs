@@ -32,6 +32,9 @@ public sealed record ClusterItem(ResourceObject Object, IResource View)
 
     public bool IsRevocable { get; } = View is Pod pod && Reclaiming.IsRevocable(pod);
 
+    /// <summary>Whether the object is a pod that waits for a node.</summary>
+    internal bool IsQueued { get; } = View is Pod { IsBound: false, IsAlive: true };
+
     /// <summary>Whether the object is a pod that is neither ready nor terminating.</summary>
     public bool IsUnready { get; } = View is Pod { IsReady: false, Metadata.IsBeingDeleted: false };
 

@@ -33,6 +33,7 @@ public sealed class ClusterSnapshot
     private readonly List<ClusterItem> _hidden = [];
     private readonly ConcurrentDictionary<ResourceKey, ClusterItem?> _foundPods = [];
     private readonly ConcurrentDictionary<string, NodeUse> _uses = [];
+    private readonly Lazy<PoolCapacity?> _pool;
 
     /// <param name="items">The objects of all watched kinds.</param>
     /// <param name="webhooks">The webhooks that are failing. Null for none.</param>
@@ -52,6 +53,7 @@ public sealed class ClusterSnapshot
         IReadOnlyDictionary<string, ServiceTraffic>? traffic)
     {
         Now = now;
+        _pool = new(() => PoolCapacity.Of(this));
         UnwatchedProblems = serverProblems ?? [];
         FailingWebhooks = webhooks ?? [];
         May = may ?? (_ => true);
@@ -103,8 +105,16 @@ public sealed class ClusterSnapshot
 
     public ImmutableArray<Node> Nodes { get; }
 
-    /// <summary>The unscheduled pods.</summary>
-    public IEnumerable<Pod> Waiting => ClusterItem.PodsIn(_podsByNode[null]).Where(pod => !pod.IsFinished);
+    /// <summary>The pods that wait for a node, unordered.</summary>
+    internal IEnumerable<ClusterItem> Queued => _podsByNode[null].Where(item => item.IsQueued);
+
+    /// <summary>The requests of those that belong to a PodGroup.</summary>
+    internal ILookup<(string? Namespace, string? Group), ComputeAmounts> QueuedByGroup => field ??= Queued
+        .Where(item => item.Pod!.Spec.SchedulingGroup is not null)
+        .ToLookup(item => (item.Key.Namespace, item.Pod!.Spec.SchedulingGroup!.PodGroupName), item => item.Requests);
+
+    /// <summary>Null if the viewer may read neither queues nor nodes.</summary>
+    internal PoolCapacity? Pool => _pool.Value;
 
     /// <summary>The events, newest first, except those about objects of another namespace.</summary>
     public IReadOnlyList<Event> Events => field ??= [.. _authenticEvents.OrderByDescending(TimeOf)];
@@ -149,6 +159,9 @@ public sealed class ClusterSnapshot
     private ILookup<ResourceDescriptor, ClusterItem> ItemsByKind =>
         field ??= Items.Concat(_events).ToLookup(item => item.Object.Resource);
 
+    private Dictionary<string, QueueSpec> QueueSpecs => field ??= Queues.DistinctBy(item => item.Key.Name)
+        .ToDictionary(item => item.Key.Name, item => ((Queue)item.View).Spec);
+
     private ILookup<string?, Event> EventsByUid => field ??= _authenticEvents.ToLookup(one => one.InvolvedObject.Uid);
 
     private ILookup<ResourceKey, ClusterItem> OthersByKey =>
@@ -181,9 +194,30 @@ public sealed class ClusterSnapshot
     /// <summary>Returns the workloads, pods and custom objects that an object controls directly.</summary>
     public IEnumerable<ClusterItem> OwnedBy(string uid) => _owned[uid];
 
+    /// <summary>Returns null if the object has no controller in this snapshot.</summary>
+    internal ClusterItem? ControllerOf(ClusterItem item) => _ownersByUid.GetValueOrDefault(OwnerUidOf(item) ?? "");
+
     public string QueueOf(Pod pod) => QueueOf(pod.Metadata.Namespace!);
 
     public string QueueOf(string @namespace) => _queueByNamespace.GetValueOrDefault(@namespace) ?? Queue.DefaultName;
+
+    /// <summary>Returns a queue, then its parent, and so on. The step count bounds a cycle of parents.</summary>
+    internal IEnumerable<(string Name, QueueSpec Spec)> QueueAndAncestors(string queue)
+    {
+        for (var step = 0; step < QueueSpecs.Count && QueueSpecs.TryGetValue(queue, out var spec); step++)
+        {
+            yield return (queue, spec);
+            queue = spec.Parent ?? "";
+        }
+    }
+
+    /// <summary>Returns any object with its descendants, also if it is a part of a larger workload.</summary>
+    internal WorkItem SubtreeOf(ClusterItem item)
+    {
+        var line = SelfAndDescendants(item);
+        var parts = line.Skip(1).Where(part => part.Pod is null);
+        return new(item, [.. parts], [.. line.Where(part => part.Pod is not null)]);
+    }
 
     internal NodeUse UseOf(Node node) =>
         _uses.GetOrAdd(node.Metadata.Name, name => NodeUse.Of(node, _podsByNode[name]));
@@ -248,9 +282,7 @@ public sealed class ClusterSnapshot
         .Where(siblings => ReferenceEquals(RootOf(siblings.First()), siblings.First())).SelectMany(siblings => siblings)
         .OrderBy(item => item.Object.Namespace, StringComparer.Ordinal)
         .ThenBy(item => item.Object.Name, StringComparer.Ordinal)
-        .Select(SelfAndDescendants)
-        .Select(line => new WorkItem(line[0], [.. line.Skip(1).Where(part => part.Pod is null)],
-            [.. line.Where(part => part.Pod is not null)]));
+        .Select(SubtreeOf);
 
     // Returns an object followed by its descendants. Users can write owner references, so cycles are possible.
     private List<ClusterItem> SelfAndDescendants(ClusterItem item)

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 
@@ -22,6 +23,9 @@ public readonly record struct ComputeAmounts(double CpuMilli, double MemoryBytes
 
     public static ComputeAmounts Of(IReadOnlyDictionary<string, string>? amounts) => Read(amounts, static (map, name) =>
         map?.GetValueOrDefault(name) is { } text && Quantity.TryParse(text, out var amount) ? amount : default);
+
+    internal static ComputeAmounts In(JsonObject? amounts) => Read(amounts, static (map, name) =>
+        Quantity.TryParse(map?[name]?.ToString() ?? "", out var amount) ? amount : default);
 
     /// <summary>Returns whether every amount is at least that of <paramref name="other"/>.</summary>
     public bool Covers(ComputeAmounts other) => other - this == default;
@@ -57,6 +61,15 @@ public sealed record ComputeResource(
 
     /// <summary>The resources that <c>metrics.k8s.io</c> reports.</summary>
     public static IReadOnlyList<ComputeResource> Measured { get; } = [Cpu, Memory];
+
+    internal static IReadOnlyList<ComputeResource> All { get; } = [Gpu, Cpu, Memory];
+
+    /// <summary>Formats an amount with its unit, such as <c>8 GPUs</c>.</summary>
+    internal string Describe(double amount)
+    {
+        if (this == Memory) return $"{Format(amount)} of memory";
+        return $"{Format(amount)} {Label}{(amount is > 0 and <= 1000 ? "" : "s")}";
+    }
 
     public string Show(ComputeAmounts amounts) => Format(Of(amounts));
 

@@ -10,10 +10,21 @@ internal static class DatabaseProblems
 {
     private const string NoStandby = "lacks a standby", NoWrites = "accepts no writes", NoFailover = "cannot fail over";
 
+    // A member's monitor sets it on its pod.
+    private const string FaultAnnotation = "controlplane.dev/database-fault";
+
     // A rolling restart or a failover takes less.
     private static readonly TimeSpan Delay = TimeSpan.FromMinutes(2);
 
     public static bool Includes(ClusterProblem problem) => problem.What is NoStandby or NoWrites or NoFailover;
+
+    /// <summary>Whether a database of any kind, also a single instance, should accept writes and does not.</summary>
+    public static bool IsOutage(ClusterProblem problem, ClusterSnapshot cluster) =>
+        problem.Rank == ProblemRank.ServiceDown && problem.About.Resource == StatefulSet.Resource
+        && cluster.WorkloadOf(problem.About)?.Item.Metadata.Labels?.ContainsKey(AppLabels.Database) == true;
+
+    /// <summary>Returns why a member could not commit, such as "its disk is full", or null.</summary>
+    public static string? FaultOf(ObjectMeta pod) => pod.Annotations?.GetValueOrDefault(FaultAnnotation);
 
     /// <summary>Returns null unless the StatefulSet or pod is a member.</summary>
     public static string? RebuildCommandOf(ObjectMeta part) => DatabaseMembers.MemberOf(part) is { } member
@@ -44,19 +55,23 @@ internal static class DatabaseProblems
         List<WorkItem> members, ILookup<ResourceKey, ClusterProblem> causes, DateTimeOffset now)
     {
         var ready = members.SelectMany(one => one.Pods).Where(pod => pod is { IsReady: true, IsAlive: true }).ToList();
-        var missing = DatabaseMembers.All.Except(ready.Select(pod => DatabaseMembers.MemberOf(pod.Metadata))).ToList();
-        var hasPrimary = DatabaseMembers.PrimaryOf(ready) is not null;
+        var faults = ready.ToLookup(pod => DatabaseMembers.MemberOf(pod.Metadata), pod => FaultOf(pod.Metadata));
+        var missing = DatabaseMembers.All.Where(member => !faults[member].Contains(null)).ToList();
+        var primary = DatabaseMembers.PrimaryOf(ready);
+        var hasPrimary = primary is not null && FaultOf(primary.Metadata) is null;
         var isPaused = members.SelectMany(one => one.Pods).Any(pod => IsPaused(pod.Metadata));
         var isComplete = hasPrimary && missing.Count == 0;
         if (isComplete && !isPaused) return null;
 
         var acceptsWrites = hasPrimary && missing.Count <= 1;
-        var sentences = missing.ConvertAll(member => $"Member {member} is not ready.");
-        if (!hasPrimary) sentences.Add("There is no primary.");
+        var sentences = missing.ConvertAll(member => faults[member].FirstOrDefault() is { } fault
+            ? $"Member {member}: {fault}." : $"Member {member} is not ready.");
+        if (primary is null) sentences.Add("There is no primary.");
+        else if (!hasPrimary) sentences.Add("The primary cannot commit.");
         else if (!acceptsWrites) sentences.Add("Writes wait for a standby.");
         else if (!isComplete) sentences.Add("The next fault stops writes.");
         if (isPaused) sentences.Add("Failovers are suspended by a restore that is running or was interrupted.");
-        var cause = members.Where(one => missing.Contains(DatabaseMembers.MemberOf(one.Item.Metadata)))
+        var cause = members.Where(one => missing.Contains(DatabaseMembers.MemberOf(one.Item.Metadata)!))
             .SelectMany(one => causes[one.Item.Key]).FirstOrDefault();
         if (cause is not null) sentences.Add(cause.Reason);
         var first = members[0].Item;

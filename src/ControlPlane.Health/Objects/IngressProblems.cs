@@ -1,13 +1,30 @@
+using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Objects;
 
-/// <summary>Finds each Ingress's worst problem: access rules that do not work, or else its certificate.</summary>
+/// <summary>Finds each Ingress's worst problem: no address, broken access rules, or its certificate.</summary>
 internal static class IngressProblems
 {
     public static IEnumerable<ClusterProblem> Of(ClusterSnapshot cluster) =>
-        OfRules(cluster).UnionBy(CertificateProblems.Of(cluster), problem => problem.About);
+        OfAddresses(cluster).Concat(OfRules(cluster)).UnionBy(CertificateProblems.Of(cluster), one => one.About);
+
+    /// <summary>Returns whether an event's reason explains why a served Ingress has no address.</summary>
+    public static bool IsObstacle(string? reason) =>
+        reason is "PortUnavailable" or "NoIngressNodes" or "HostConflict" or "OverBudget";
+
+    private static IEnumerable<ClusterProblem> OfAddresses(ClusterSnapshot cluster)
+    {
+        foreach (var item in cluster.Supporting)
+        {
+            if (item.View is not IngressView ingress || ingress.Status?.LoadBalancer?.Ingress is [_, ..]) continue;
+            var cause = cluster.EventsAbout(item.Object.Uid)
+                .Where(one => one.Reason == IngressPolicy.NoClassReason || IsObstacle(one.Reason))
+                .MaxBy(ClusterSnapshot.TimeOf);
+            if (cause is not null) yield return ProblemOf(item, "is not served", cause);
+        }
+    }
 
     // The controller repeats these events while the problem lasts, and only for the Ingresses that it serves.
     private static IEnumerable<ClusterProblem> OfRules(ClusterSnapshot cluster)
@@ -23,9 +40,14 @@ internal static class IngressProblems
             if (latest is null or { Reason: IngressPolicy.EnforcedReason }) continue;
 
             var what = latest.Reason == IngressPolicy.DeniedReason ? "denies all requests" : "is not protected";
-            var command = $"kubectl -n {item.Key.Namespace} describe ingress {item.Key.Name}";
-            yield return new ClusterProblem(item.Key, ProblemRank.ServicePartlyDown, what, latest.Message ?? "", null,
-                command, latest.FirstTimestamp ?? ClusterSnapshot.TimeOf(latest));
+            yield return ProblemOf(item, what, latest);
         }
+    }
+
+    private static ClusterProblem ProblemOf(ClusterItem item, string what, Event cause)
+    {
+        var command = $"kubectl -n {item.Key.Namespace} describe ingress {item.Key.Name}";
+        return new(item.Key, ProblemRank.ServicePartlyDown, what, cause.Message ?? "", null, command,
+            cause.FirstTimestamp ?? ClusterSnapshot.TimeOf(cause));
     }
 }

@@ -5,11 +5,9 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Health.Problems;
@@ -22,8 +20,6 @@ namespace ControlPlane.Health.Objects;
 /// </summary>
 internal static class ProblemDetector
 {
-    private const int NodesComparedMax = 100;
-
     // Rejected pod creates are reported only by events, and older ones have probably been resolved.
     private static readonly TimeSpan FailedCreateAgeMax = TimeSpan.FromMinutes(20);
 
@@ -56,13 +52,12 @@ internal static class ProblemDetector
             .. BackupProblems.Of(cluster),
             .. SpreadProblems.Of(cluster).ExceptBy(KeysOf(ofWorkloads), one => one.About),
         ];
-        var queues = cluster.Queues.DistinctBy(item => item.Key.Name)
-            .ToDictionary(item => item.Key.Name, item => ((Queue)item.View).Spec);
         return
         [
             .. AppProblems.Attribute(problems, cluster)
                 .Select(problem => problem.About.Namespace is { } place && problem.Subject is null
-                    ? problem with { Tier = TierOf(cluster.QueueOf(place), queues) } : problem)
+                    ? problem with { Tier = TierOf(cluster, place) } : problem)
+                .Select(problem => problem.IsQueued ? problem with { What = "is queued" } : problem)
                 .OrderByDescending(problem => problem.IsDown)
                 .ThenByDescending(problem => problem.Tier == ProblemTier.Production)
                 .ThenBy(problem => problem.Tier).ThenBy(problem => problem.Rank)
@@ -73,13 +68,12 @@ internal static class ProblemDetector
 
     private static IEnumerable<ResourceKey> KeysOf(List<ClusterProblem> problems) => problems.Select(one => one.About);
 
-    // A queue inherits its parent's tier. The step count bounds a cycle of parents.
-    private static ProblemTier TierOf(string? queue, Dictionary<string, QueueSpec> queues)
+    // A queue inherits its parent's tier.
+    private static ProblemTier TierOf(ClusterSnapshot cluster, string @namespace)
     {
-        for (var step = 0; step < queues.Count && queues.TryGetValue(queue ?? "", out var spec); step++)
+        foreach (var (_, spec) in cluster.QueueAndAncestors(cluster.QueueOf(@namespace)))
         {
             if (Enum.TryParse<ProblemTier>(spec.Tier, ignoreCase: true, out var tier)) return tier;
-            queue = spec.Parent;
         }
 
         return ProblemTier.Standard;
@@ -105,6 +99,9 @@ internal static class ProblemDetector
         ClusterSnapshot cluster, WorkItem workload, Dictionary<string, Node> lostNodes)
     {
         var view = workload.Item.View;
+
+        // Failures are a normal part of such work, and `job list` shows them to its user.
+        if (view is Job submitted && JobMarkers.NameOf(submitted.Metadata) is not null) return null;
 
         // A StatefulSet's pod on a lost node stays terminating, and has no successor until the node returns.
         var pods = ClusterItem.PodsIn(workload.PodItems.Where(pod => pod.IsUnready
@@ -170,36 +167,26 @@ internal static class ProblemDetector
     private static ClusterProblem? OfPods(
         ClusterSnapshot cluster, WorkItem workload, IResource current, List<PodProblem> problems)
     {
-        var worst = problems.GroupBy(problem => (problem.What, problem.Reason)).MaxBy(group => group.Count())
-            ?.MaxBy(one => one.Since);
+        // One failure matters more than a backlog of any length.
+        var (worst, isQueued, _) = problems.GroupBy(problem => (problem.What, problem.Reason)).Select(Judge)
+            .OrderBy(group => group.IsQueued).ThenByDescending(group => group.Count).FirstOrDefault();
         if (current is Job { IsFailed: true } failed) return OfFailedJob(workload, failed, worst);
         if (worst is null) return OfFailedCreate(cluster, workload);
         var since = problems.Where(problem => problem.What == worst.What).Min(problem => problem.Since);
         return New(workload, RankOf(workload, worst), worst.What, worst.Reason, worst.Output, worst.Step, since) with
         {
             IsCausedByNode = worst.IsCausedByNode,
-            WaitsForCapacity = worst.Unscheduled is { } pod && problems.TrueForAll(one => one.Unscheduled is not null)
-                && worst.Reason.Contains("Insufficient ", StringComparison.Ordinal) && FitsEmptyNode(cluster, pod),
+            WaitsForCapacity = isQueued,
         };
-    }
 
-    private static bool FitsEmptyNode(ClusterSnapshot cluster, Pod pod)
-    {
-        var requests = PodTotals.Requests(pod.Spec);
-        // The nodes of a large cluster have few sizes, and this runs for every snapshot.
-        var stride = (cluster.Nodes.Length / NodesComparedMax) + 1;
-        for (var i = 0; i < cluster.Nodes.Length; i += stride)
+        (PodProblem? Latest, bool IsQueued, int Count) Judge(IEnumerable<PodProblem> alike)
         {
-            var allocatable = cluster.Nodes[i].Status.Allocatable;
-            if (requests.All(request =>
-                Quantity.TryParse(allocatable?.GetValueOrDefault(request.Key) ?? "0", out var capacity)
-                && request.Value <= capacity))
-            {
-                return true;
-            }
+            var latest = alike.MaxBy(one => one.Since)!;
+            if (latest.Unscheduled is not { } pod) return (latest, false, alike.Count());
+            var wait = PodWait.Of(pod, cluster);
+            if (wait.IsTooLarge) latest = latest with { Reason = $"It {wait.Cause}. {latest.Reason}" };
+            return (latest, wait.IsQueued, alike.Count());
         }
-
-        return false;
     }
 
     private static ClusterProblem OfFailedJob(WorkItem workload, Job job, PodProblem? pod)

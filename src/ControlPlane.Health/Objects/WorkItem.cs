@@ -35,6 +35,15 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
         _ => (0, 0),
     };
 
+    /// <summary>Its pods that hold capacity on a node. A Job's <c>status.active</c> also counts queued ones.</summary>
+    internal int RunningCount => PodItems.Count(pod => pod.NodeName is not null);
+
+    internal int QueuedCount => PodItems.Count(pod => pod.IsQueued);
+
+    /// <summary>The requests of the pods that <see cref="RunningCount"/> counts.</summary>
+    internal ComputeAmounts Held =>
+        ComputeAmounts.Sum(PodItems.Where(pod => pod.NodeName is not null).Select(pod => pod.Requests));
+
     /// <summary>The restarts of the containers of its current pods.</summary>
     internal int RestartCount => (int)Math.Min(int.MaxValue, PodItems.Where(item => item.Pod!.IsAlive)
         .SelectMany(item => item.Pod!.Status.ContainerStatuses).Sum(status => (long)status.RestartCount));
@@ -76,17 +85,20 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
         CronJob { Spec.Suspend: true } or Workflow { Spec.Suspend: true } => "suspended",
         Workflow it => it.Spec.Schedule ?? "on demand",
         WorkflowRun { IsFinished: true } it => it.Status.Phase!.ToLowerInvariant(),
-        WorkflowRun => $"{Progress.Done} of {Progress.Wanted} steps ended",
+        WorkflowRun => $"{Progress.Done} of {Progress.Wanted} steps ended{QueuedSuffix}",
         CronJob it => it.Spec.Schedule,
         Job { IsFailed: true } => "failed",
         Job { IsComplete: true } => "complete",
         Job { Spec.Suspend: true } => "suspended",
-        Job it => $"{it.Status.Active} running, {Progress.Done} of {Progress.Wanted} complete",
+        Job => $"{Progress.Done} of {Progress.Wanted} done · {RunningCount} running{QueuedSuffix}",
         Deployment { Spec.Paused: true } => $"paused, {Progress.Done} of {Progress.Wanted} ready",
+        Pod when Item.IsQueued => "queued",
         Pod it => it.Metadata.IsBeingDeleted ? "terminating" : it.Status.Phase?.ToLowerInvariant() ?? "pending",
         CustomView when Progress.Wanted == 0 => "no pods",
-        _ => $"{Progress.Done} of {Progress.Wanted} ready",
+        _ => $"{Progress.Done} of {Progress.Wanted} ready{QueuedSuffix}",
     };
+
+    private string QueuedSuffix => QueuedCount is > 0 and var count ? $" · {count} queued" : "";
 
     /// <summary>Whether it is a finished Job, WorkflowRun or pod.</summary>
     public bool IsFinished =>

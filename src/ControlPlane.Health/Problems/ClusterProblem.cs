@@ -74,6 +74,9 @@ public sealed record ClusterProblem(
     /// </summary>
     public bool IsQueued => WaitsForCapacity && Tier > ProblemTier.Production && !IsDown;
 
+    /// <summary>False if waiting fixes it, and nothing is down meanwhile.</summary>
+    internal bool NeedsFix => !WaitsForCapacity || IsDown;
+
     /// <summary>Whether no change to the workload can help, as when its node is lost.</summary>
     public bool IsCausedByNode { get; init; }
 

@@ -1,3 +1,4 @@
+using ControlPlane.Health.Problems;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Health.Surveys;
@@ -5,7 +6,7 @@ namespace ControlPlane.Health.Surveys;
 /// <summary>The rules about the clock and the disk of each server and agent.</summary>
 internal static class HostRules
 {
-    private const double SkewSecondsMax = 2, SkewErrorSeconds = 60;
+    private const double SkewSecondsMax = 2, SkewErrorSeconds = 60, StallSecondsMax = 30;
 
     // NTP needs a few minutes after a boot.
     private static readonly TimeSpan SynchronizationTime = TimeSpan.FromMinutes(5);
@@ -14,6 +15,7 @@ internal static class HostRules
     [
         SurveyRule.OfHosts("clock", DoctorCheck.Clock, Skew),
         SurveyRule.OfHosts("disk", DoctorCheck.Disks, Disk),
+        SurveyRule.OfHosts("disk-hung", DoctorCheck.Disks, HungDisk),
     ];
 
     /// <summary>Reports a disk with less than a tenth of its space free, and one that is low on inodes.</summary>
@@ -41,6 +43,15 @@ internal static class HostRules
         var inodes = new Inodes(
             (long)(metrics["controlplane_disk_inodes"] ?? 0), (long)(metrics["controlplane_disk_free_inodes"] ?? 0));
         return OfDisk(host, metrics["controlplane_disk_free_bytes"], metrics["controlplane_disk_size_bytes"], inodes);
+    }
+
+    private static IEnumerable<Symptom> HungDisk(string host, Scrape metrics)
+    {
+        if (metrics["controlplane_disk_stall_seconds"] is not > StallSecondsMax) yield break;
+        yield return new($"the disk of {host}", "does not respond", "look for I/O errors in that host's `dmesg`")
+        {
+            Severity = ProblemSeverity.Error,
+        };
     }
 
     private static IEnumerable<Symptom> Skew(string host, Scrape metrics)

@@ -1,4 +1,5 @@
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
@@ -17,8 +18,14 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
     private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(1);
 
     private readonly ILookup<string?, Event> _causes = warnings
-        .Where(one => one.Reason is "PortUnavailable" or "NoIngressNodes" or "HostConflict" or "OverBudget")
+        .Where(one => IngressProblems.IsObstacle(one.Reason))
         .OrderByDescending(ClusterSnapshot.TimeOf).ToLookup(one => one.InvolvedObject.Uid);
+
+    private readonly Dictionary<string, IngressView> _owners = BuiltInIngress.OwnersOfHosts(served);
+
+    private ClusterSettings Settings { get; init; } = ClusterSettings.Absent;
+
+    private List<Finding> Unserved { get; init; } = [];
 
     /// <summary>The Ingresses that are served today, and respond with 403 once the proxies are upgraded.</summary>
     public IEnumerable<Finding> ClosedByUpgrade => hasOutdatedProxy ? served.SelectMany(DenialsOf) : [];
@@ -31,15 +38,26 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
     public static async Task<IngressCheck> ReadAsync(IResourceClient client, CancellationToken stop)
     {
         var ingresses = await client.ListAsync<IngressView>(ListQuery.All, stop);
-        var served = BuiltInIngress.Select(ingresses, await client.ListAsync<IngressClassView>(ListQuery.All, stop));
-        if (served.Count == 0) return new(served, hasOutdatedProxy: false, []);
+        if (ingresses.Count == 0) return new([], hasOutdatedProxy: false, []);
+        var classes = await client.ListAsync<IngressClassView>(ListQuery.All, stop);
+        var settings = await client.GetSettingsAsync(stop);
+        var served = BuiltInIngress.Select(ingresses, classes, settings);
+        var unserved = from ingress in ingresses
+                       let cause = BuiltInIngress.FindMissingClass(ingress, classes, settings)
+                       where cause is not null
+                       select About(ingress, "is not served", cause) with { IsError = false };
         var leases = await client.ListAsync<Lease>(new ListQuery(BuiltInIngress.Namespace), stop);
         var query = new ListQuery(null, FieldSelector: "involvedObject.kind=Ingress,type=Warning");
-        return new(served, leases.Any(IngressPolicy.IsOutdatedProxy), await client.ListAsync<Event>(query, stop));
+        return new(served, leases.Any(IngressPolicy.IsOutdatedProxy), await client.ListAsync<Event>(query, stop))
+        {
+            Settings = settings,
+            Unserved = [.. unserved],
+        };
     }
 
     public IEnumerable<Finding> Find(DateTimeOffset now)
     {
+        foreach (var finding in Unserved) yield return finding;
         foreach (var ingress in served)
         {
             foreach (var denial in DenialsOf(ingress)) yield return denial;
@@ -67,7 +85,9 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
     private IEnumerable<Finding> DenialsOf(IngressView ingress)
     {
         var what = hasOutdatedProxy ? "will respond with 403 after the upgrade" : "responds with 403";
-        return IngressPolicy.Of(ingress).Denials
+        bool IsOwnHost(string host) =>
+            _owners.GetValueOrDefault(host)?.Metadata.Namespace == ingress.Metadata.Namespace;
+        return IngressPolicy.Of(ingress, Settings, IsOwnHost).Denials
             .Select(denial => About(ingress, $"{what}: {denial}", AnnotationProblem.DenialRemedy));
     }
 }

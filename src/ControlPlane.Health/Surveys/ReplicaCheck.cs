@@ -5,7 +5,7 @@ using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Surveys;
 
-/// <summary>Names the workloads whose replicas share one node, and the databases that lack a member.</summary>
+/// <summary>Names the workloads whose replicas share one node, and the databases that are down or degraded.</summary>
 internal static class ReplicaCheck
 {
     private static readonly string[] Kinds =
@@ -15,7 +15,8 @@ internal static class ReplicaCheck
 
     public static Task<IEnumerable<Finding>> RunAsync(
         IResourceClient client, TimeProvider time, CancellationToken cancellationToken) => ObjectReads.RunAsync(
-        async stop => Find(await ListAsync(client, stop), time.GetUtcNow()), NotChecked, cancellationToken);
+        async stop => Find(new ClusterSnapshot(await ListAsync(client, stop), time.GetUtcNow())), NotChecked,
+        cancellationToken);
 
     private static IEnumerable<Finding> NotChecked(string? error) =>
         [ObjectReads.NotChecked(error).ToFinding(DoctorCheck.Replicas)];
@@ -32,10 +33,11 @@ internal static class ReplicaCheck
         return items;
     }
 
-    private static IEnumerable<Finding> Find(List<ClusterItem> items, DateTimeOffset now) =>
-        from problem in new ClusterSnapshot(items, now).Problems
-        where problem.Rank == ProblemRank.AtRisk || DatabaseProblems.Includes(problem)
+    private static IEnumerable<Finding> Find(ClusterSnapshot cluster) =>
+        from problem in cluster.Problems
+        let isOutage = DatabaseProblems.IsOutage(problem, cluster)
+        where isOutage || problem.Rank == ProblemRank.AtRisk || DatabaseProblems.Includes(problem)
         let about = problem.About
-        select new Finding(DoctorCheck.Replicas, IsError: false,
+        select new Finding(DoctorCheck.Replicas, IsError: isOutage,
             $"{about.Resource.Singular} {about.Namespace}/{about.Name}: {problem.Reason}", $"run: {problem.Command}");
 }

@@ -1,6 +1,7 @@
 using ControlPlane.Client.Http;
 using ControlPlane.Images.Layers;
 using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Publishing;
 
@@ -27,7 +28,8 @@ public sealed class ImagePublisher : IDisposable
         if (!File.Exists(dockerConfig)) return;
         try
         {
-            _keyring.Add(new Dictionary<string, byte[]> { [".dockerconfigjson"] = File.ReadAllBytes(dockerConfig) });
+            var logins = BoundedInput.ReadBytes(dockerConfig);
+            _keyring.Add(new Dictionary<string, byte[]> { [".dockerconfigjson"] = logins });
         }
         catch (InvalidDataException malformed)
         {
@@ -69,6 +71,18 @@ public sealed class ImagePublisher : IDisposable
 
     /// <summary>Reads the manifest and configuration of a registry's image, for the target platform.</summary>
     public Task<PreparedImage> ResolveAsync(ImageReference name, CancellationToken cancellationToken) =>
+        ReadAsync(name, repository => ResolveAsync(repository, name, cancellationToken));
+
+    /// <summary>Returns the name with the digest to which its tag leads now.</summary>
+    internal Task<ImageReference> PinAsync(ImageReference name, CancellationToken cancellationToken) =>
+        ReadAsync(name, async repository =>
+        {
+            var manifest = await repository.GetManifestAsync(name.Version, cancellationToken);
+            return name with { Tag = null, Digest = ContentDigest.Of(manifest) };
+        });
+
+    // Tries each mirror in turn.
+    private Task<T> ReadAsync<T>(ImageReference name, Func<RepositoryClient, Task<T>> read) =>
         ExplainAsync($"cannot read the image {name}", async () =>
         {
             var failures = new List<RegistryException>();
@@ -76,7 +90,7 @@ public sealed class ImagePublisher : IDisposable
             {
                 try
                 {
-                    return await ResolveAsync(repository, name, cancellationToken);
+                    return await read(repository);
                 }
                 catch (RegistryException failure)
                 {

@@ -66,7 +66,15 @@ internal sealed class ClusterRegistryHandler(ApiConnection cluster) : Delegating
             cluster.Config.BearerToken?.Invoke() is { Length: > 0 } token ? new("Bearer", token) : null;
         try
         {
-            return await servers.SendAsync(request, cancellationToken);
+            // An upload's headers follow its body, so only the transport's idle timeout applies to it.
+            if (cluster.Guard is { } guard && request.Content is null)
+            {
+                return await guard.SendAsync(servers, request, cluster.Time, cancellationToken);
+            }
+
+            var response = await servers.SendAsync(request, cancellationToken);
+            if (cluster.Guard is not null) ResponseGuard.Check(request.RequestUri, response);
+            return response;
         }
         finally
         {

@@ -63,10 +63,10 @@ internal static class ComposeContainer
     {
         var own = new OrderedDictionary<string, string?>();
         var ofFiles = new OrderedDictionary<string, string>();
-        foreach (var (name, value, field) in service["environment"].Pairs())
+        foreach (var (name, value, _) in service["environment"].Pairs())
         {
-            if ((own[name] = value ?? variables[name]) is not null) continue;
-            field.Warn($"left out: the variable {name} is not set; export it, or set it in .env");
+            own[name] = value ?? variables[name];
+            if (own[name] is null) variables.ReportUnset(name);
         }
 
         foreach (var file in service["env_file"].Items)
@@ -76,7 +76,7 @@ internal static class ComposeContainer
             var isRaw = file.IsObject && file["format"].OneOf("raw") is not null;
             var values = variables.ReadFile(file, path, own, ofFiles, isRaw);
             if (values is not null) file.Warn($"the manifests contain the variables of {path}");
-            else if (!isOptional) file.LeaveOut($"{path} is missing or too large");
+            else if (!isOptional) file.ReportLoss($"its variables, because {path} is missing or too large");
             foreach (var (name, value) in values ?? []) ofFiles[name] = value;
         }
 

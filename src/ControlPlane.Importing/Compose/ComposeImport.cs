@@ -15,6 +15,7 @@ internal sealed partial class ComposeImport
     // A dependency that has only started may not listen or resolve yet. With backoff, these retries span ten minutes.
     private const int DependentRetries = 6;
 
+    private readonly SortedSet<string> _unset = new(StringComparer.Ordinal);
     private readonly ComposeVariables _variables;
     private readonly List<SourceField> _services;
     private readonly string? _projectName;
@@ -25,10 +26,10 @@ internal sealed partial class ComposeImport
     {
         ComposeMerge.ResolveExtends(document, file, warnings);
         var path = SourceFiles.Beside(file, ".env");
-        var defaults = new ComposeVariables(environment).ReadFile(new(null, file, warnings), path);
+        var defaults = new ComposeVariables(environment, _unset).ReadFile(new(null, file, warnings), path);
         _variables = new(name => environment(name) ?? defaults?.GetValueOrDefault(name)
-            ?? (name == ProjectNameVariable ? _projectName : null));
-        Project = new(document, file, warnings) { Interpolate = _variables.Substitute };
+            ?? (name == ProjectNameVariable ? _projectName : null), _unset);
+        Project = new(document, file, warnings) { Interpolate = _variables.Substitute, Losses = [] };
         var project = (Project["name"].IsObject ? null : Project["name"].Text)
             ?? Path.GetFileName(Path.GetDirectoryName(Path.GetFullPath(file)));
         _projectName = string.Concat($"{project}".ToLowerInvariant()
@@ -47,7 +48,7 @@ internal sealed partial class ComposeImport
     /// <param name="volumeByClaim">See <see cref="ComposeMounts"/>.</param>
     public IEnumerable<JsonObject> Convert(Dictionary<string, string> volumeByClaim)
     {
-        Project["include"].LeaveOut("import those files too");
+        foreach (var included in Project["include"].Items) included.ReportLoss("its services; import that file too");
         Project["networks"].LeaveOut("all pods share one network; separate them with a NetworkPolicy");
         // They only hold YAML anchors, whose content is converted where it is used.
         foreach (var extension in Project.Members.Where(member => member.Name.StartsWith("x-"))) extension.MarkRead();
@@ -61,17 +62,19 @@ internal sealed partial class ComposeImport
             throw twin.Error($"becomes {name}, as the service {owners[name].Name} does; rename one");
         }
 
+        var directories = new ComposeDirectories(Project.File, _services, _variables);
         foreach (var service in order.Sorted())
         {
             var main = ComposeContainer.Add(new(NameFor(service.Name), service), service, _variables);
             var isSingle = !"global".Equals(service["deploy"]["mode"].Text, StringComparison.OrdinalIgnoreCase)
                 && ReplicasOf(service) <= 1;
-            var manifests = new ComposeMounts(main, Project, _variables, volumeByClaim, isSingle).Read(service);
+            var mounts = new ComposeMounts(main, Project, _variables, directories, volumeByClaim, isSingle);
+            var manifests = mounts.Read(service);
             foreach (var manifest in ComposeNetwork.Read(main, service, aliases[service.Name]))
             {
                 var name = manifest.Text("metadata", "name");
                 if (owners.TryAdd(name, service) || owners[name] == service) manifests.Add(manifest);
-                else service.Warn($"left out: the host name {name}, which the service {owners[name].Name} has too");
+                else service.ReportLoss($"the host name {name}, which the service {owners[name].Name} has too");
             }
 
             ReadPlacement(main.Pod, service["deploy"]["placement"]);
@@ -86,6 +89,10 @@ internal sealed partial class ComposeImport
 
             foreach (var manifest in manifests.Append(workload)) yield return manifest;
         }
+
+        if (_unset.Count == 0) yield break;
+        Project.Warn("these variables are not set, and are empty or left out; export them, or set them in .env: "
+            + string.Join(' ', _unset));
     }
 
     private static long ReplicasOf(SourceField service) => service["deploy"]["mode"].Text == "global" ? 1

@@ -13,9 +13,11 @@ namespace ControlPlane.Importing.Compose;
 /// <param name="volumeByClaim">Docker's name of the volume behind each claim so far, in all imported files.</param>
 /// <param name="isSingle">Whether the service has at most one container.</param>
 internal sealed class ComposeMounts(ImportedContainer main, SourceField project, ComposeVariables variables,
-    Dictionary<string, string> volumeByClaim, bool isSingle)
+    ComposeDirectories directories, Dictionary<string, string> volumeByClaim, bool isSingle)
 {
     private const string Key = "content";
+
+    private const string WindowsPath = "the mount, because nodes have no Windows paths; use a named volume";
 
     // A mounted file is not updated in a running container, so a change of this hash replaces the pod.
     private const string FilesHash = "controlplane.dev/files-hash";
@@ -32,6 +34,8 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
     public List<JsonObject> Read(SourceField service)
     {
         foreach (var volume in service["volumes"].Items) ReadVolume(volume);
+        foreach (var other in service["volumes_from"].Items) other.ReportLoss("its mounts; share named volumes");
+        foreach (var device in service["devices"].Items) device.ReportLoss("the device; use a device plug-in");
         foreach (var tmpfs in service["tmpfs"].Items)
         {
             MountMemory(tmpfs.Required.Split(':')[0], null);
@@ -52,12 +56,12 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
     {
         if (variables.IsIncomplete(volume.IsObject ? volume["source"] : volume))
         {
-            volume.LeaveOut("its path needs a variable that is not set");
+            volume.ReportLoss("the mount, whose path needs a variable that is not set");
         }
         else if (volume.IsObject) ReadLongVolume(volume);
         else if (volume.Required.Split(':') is [[>= 'A' and <= 'z'], ['/' or '\\', ..], ['/', ..], ..])
         {
-            volume.LeaveOut("nodes have no Windows paths");
+            volume.ReportLoss(WindowsPath);
         }
         else if (volume.Required.Split(':') is [var source, ['/', ..] target, .. var rest])
         {
@@ -69,7 +73,7 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
 
             Mount(volume, source, target, options.Contains("ro"), isFilled: !options.Contains("nocopy"));
         }
-        else if (volume.Required.Contains(':')) volume.LeaveOut("its target is not an absolute path");
+        else if (volume.Required.Contains(':')) volume.ReportLoss("the mount, whose target is not an absolute path");
         else Mount(volume, "", volume.Required, isReadOnly: false);
     }
 
@@ -85,9 +89,12 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
             var options = volume["volume"];
             Mount(volume, source, target, isReadOnly, options["nocopy"].Flag != true, options["subpath"].Text);
         }
-        else if (type == "bind" && source is [_, ':', '/' or '\\', ..]) volume.LeaveOut("nodes have no Windows paths");
-        else if (type == "bind") Mount(volume, Path.Combine(".", source), target, isReadOnly);
-        else volume.LeaveOut($"the type {type} is not converted");
+        else if (type == "bind" && source is [_, ':', '/' or '\\', ..]) volume.ReportLoss(WindowsPath);
+        else if (type == "bind")
+        {
+            Mount(volume, source is ['.' or '~', ..] ? source : Path.Combine(".", source), target, isReadOnly);
+        }
+        else volume.ReportLoss($"the mount, whose type {type} is not converted");
     }
 
     private void Mount(
@@ -95,7 +102,9 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
     {
         if (source is ['.' or '~', ..])
         {
-            MountProjectPath(volume, SourceFiles.Beside(volume.File, source), target);
+            if (TryMountData(volume, source, target, isReadOnly)) return;
+            if (isReadOnly && TryMountConfiguration(volume, source, target, isOverClaim: false)) return;
+            MountProjectFile(volume, source, target, isReadOnly);
             return;
         }
 
@@ -136,20 +145,87 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         return main.Pod.AddVolume(null, "hostPath", Map(("path", path)));
     }
 
-    private void MountProjectPath(SourceField volume, string path, string target)
+    private bool TryMountData(SourceField volume, string source, string target, bool isReadOnly)
     {
+        if (directories.Find(source, target) is not var (claim, subPath)) return false;
+        var name = AddClaim(volume, claim, dockerName: claim);
+        main.Mount(name, target, isReadOnly, subPath);
+
+        // Unlike a bind mount, it gets the image's owner, which on a host the user would have set with chown.
+        if (subPath is null && !isReadOnly) _filled.Add(name);
+        var isConfiguration = !isReadOnly && target.Split('/') is [_, "etc" or "docker-entrypoint-initdb.d", ..];
+        var hasFiles = isConfiguration && TryMountConfiguration(volume, source, target, isOverClaim: true);
+        if (!hasFiles && directories.HasContent(source))
+        {
+            volume.ReportLoss($"the files that are in {source} now; copy them to the claim {claim}, which replaces it");
+        }
+        else volume.Warn($"{source} is stored in the claim {claim}");
+        return true;
+    }
+
+    private void MountProjectFile(SourceField volume, string source, string target, bool isReadOnly)
+    {
+        var path = SourceFiles.Beside(volume.File, source);
         if (ContentOf(volume, path) is not { } content)
         {
-            volume.LeaveOut("nodes cannot mount a path of the project; put it in the image, or use a named volume");
+            volume.ReportLoss($"{source} is not mounted, so writes to {target} are deleted with the pod; put its "
+                + "content in the image, or use a named volume");
             return;
+        }
+
+        // An empty file, such as acme.json, exists only to be written.
+        if (!isReadOnly && (content is [] || content.AsSpan().StartsWith("SQLite format"u8)))
+        {
+            volume.ReportLoss($"writes to {source}, which becomes read-only; mount its directory instead");
         }
 
         var name = NameFor($"{main.Pod.Name}-{target}");
         AddFile(name, content, isSecret: false);
+        var settings = Map(("name", name), ("defaultMode", ModeOf(path, content)));
+        main.Mount(main.Pod.AddVolume(null, "configMap", settings), target, isReadOnly: true, Key);
+    }
+
+    private bool TryMountConfiguration(SourceField volume, string source, string target, bool isOverClaim)
+    {
+        // The manifests must not get what is outside the project, such as ~/.ssh, or all of it, with its .env.
+        var parts = source.Split('/', '\\');
+        if (source[0] == '~' || parts.Contains("..") || parts.All(part => part is "" or ".")) return false;
+        var directory = SourceFiles.Beside(volume.File, "");
+        foreach (var part in parts.Where(part => part is not ("" or ".")))
+        {
+            directory = Path.Combine(directory, part);
+            if (new DirectoryInfo(directory).LinkTarget is not null) return false;
+        }
+
+        if (SourceFiles.ReadTextFiles(directory) is not { } files) return false;
+
+        // A Secret, because such a directory often has keys.
+        var name = NameFor($"{main.Pod.Name}-{target}");
+        var manifest = NewManifest("v1", "Secret", name);
+        var settings = Map(("secretName", name));
+        foreach (var (index, (path, content)) in files.Index())
+        {
+            manifest.ObjectOrNew("data")[$"file-{index}"] = Convert.ToBase64String(content);
+            var mode = ModeOf(Path.Combine(directory, path), content);
+            settings.Include("items", Map(("key", $"file-{index}"), ("path", path), ("mode", mode)));
+        }
+
+        _manifests.Add(manifest);
+        var added = main.Pod.AddVolume(null, "secret", settings);
+        if (isOverClaim)
+        {
+            foreach (var path in files.Keys) main.Mount(added, $"{target.TrimEnd('/')}/{path}", isReadOnly: true, path);
+        }
+        else main.Mount(added, target, isReadOnly: true);
+        volume.Warn($"the manifests contain read-only copies of the files in {source}");
+        return true;
+    }
+
+    private static int? ModeOf(string path, byte[] content)
+    {
         var isExecutable = OperatingSystem.IsWindows() ? content is [(byte)'#', (byte)'!', ..]
             : File.GetUnixFileMode(path).HasFlag(UnixFileMode.UserExecute);
-        var settings = Map(("name", name), ("defaultMode", isExecutable ? 0b111_101_101 : null));
-        main.Mount(main.Pod.AddVolume(null, "configMap", settings), target, isReadOnly: true, Key);
+        return isExecutable ? 0b111_101_101 : null;
     }
 
     private void MountMemory(string target, decimal? sizeBytes) => main.Mount(main.Pod.AddVolume(
@@ -193,7 +269,7 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         else if (declared["file"].Text is { } file) content = ContentOf(declared, SourceFiles.Beside(use.File, file));
 
         if (content is not null) AddFile(name, content, isSecret);
-        else declared.Warn($"left out: its content is not here; run: kubectl create {type} {name} --from-file={Key}=…");
+        else declared.ReportLoss($"its content is not here; run: kubectl create {type} {name} --from-file={Key}=…");
         var volume = isSecret ? main.Pod.AddVolume(null, "secret", Map(("secretName", name)))
             : main.Pod.AddVolume(null, "configMap", Map(("name", name)));
         var target = (use.IsObject ? use["target"].Text : null) ?? declared.Name;

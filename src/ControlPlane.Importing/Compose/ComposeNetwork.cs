@@ -2,6 +2,7 @@ using System.Net;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
@@ -21,19 +22,13 @@ internal static partial class ComposeNetwork
         var pod = main.Pod;
         var mode = service["network_mode"].Or(service["net"]);
         if (mode.Text == "host") pod.UseHostNetwork();
-        else if (mode.Text is not ("bridge" or "default")) mode.LeaveOut("each pod has its own network");
+        else if (mode.Text is not (null or "bridge" or "default")) mode.ReportLoss("each pod has its own network");
+        ReadHostname(pod, service["hostname"], isOnHost: mode.Text == "host");
         ReadResolver(pod, service);
         var names = service["networks"].IsObject
             ? service["networks"].Members.SelectMany(network => network["aliases"].Texts) : [];
         names = [service.Name, .. service["container_name"].Texts, .. service["hostname"].Texts, .. names, .. aliases];
-        foreach (var name in names.Where(name => NameFor(name) != name.ToLowerInvariant()))
-        {
-            service.Warn($"the host name \"{name}\" becomes {NameFor(name)}; change what connects to it");
-        }
-
-        // Without a cluster IP, a name resolves to the pods, so all ports are reachable as they are in Compose.
-        var services = names.Select(name => NameFor(name)).Distinct().Select(name =>
-            pod.ToService(name, []).Set("spec.clusterIP", "None").Set("spec.publishNotReadyAddresses", true)).ToList();
+        var services = names.GroupBy(name => NameFor(name)).Select(same => ServiceOf(pod, service, same)).ToList();
         if (mode.Text == "host") return services;
         var published = service["ports"].Items.Concat(service["expose"].Items).SelectMany(port => ReadPort(main, port))
             .DistinctBy(port => port.ToJsonString()).ToList();
@@ -44,6 +39,23 @@ internal static partial class ComposeNetwork
             : [.. services, pod.ToService($"{pod.Name}-published", published).Set("spec.type", "LoadBalancer")];
 
         static string KeyOf(JsonNode port) => $"{port["containerPort"]}/{port["protocol"]}";
+    }
+
+    // Without a cluster IP, a name resolves to the pods, so all ports are reachable as they are in Compose.
+    private static JsonObject ServiceOf(ImportedPod pod, SourceField service, IGrouping<string, string> spellings)
+    {
+        var manifest = pod.ToService(spellings.Key, [])
+            .Set("spec.clusterIP", "None").Set("spec.publishNotReadyAddresses", true);
+        var wanted = spellings.Select(name => name.ToLowerInvariant()).Except([spellings.Key]).ToList();
+        var kept = ServiceAliases.Parse(string.Join(',', wanted));
+        foreach (var name in wanted.Except(kept))
+        {
+            service.ReportLoss($"the host name \"{name}\", which becomes {spellings.Key}; change what connects to it");
+        }
+
+        if (kept.Count == 0) return manifest;
+        manifest.Metadata().ObjectOrNew("annotations")[ServiceAliases.Annotation] = string.Join(',', kept);
+        return manifest;
     }
 
     // Returns the ports for the load balancer.
@@ -85,9 +97,21 @@ internal static partial class ComposeNetwork
         ends.Captures.Select(end => int.Parse(end.ValueSpan)).ToList() is [> 0 and var first, ..] numbers
             ? [.. Enumerable.Range(first, Math.Max(0, numbers[^1] - first + 1))] : [];
 
+    // A mail server, for one, takes its domain from its hostname.
+    private static void ReadHostname(ImportedPod pod, SourceField field, bool isOnHost)
+    {
+        const int KernelLengthMax = 64;
+        if (field.Text is not { } given) return;
+        pod.Spec.Default("hostname", NameFor(given));
+        var name = given.ToLowerInvariant();
+        if (!name.Contains('.')) return;
+        var isValid = name.Length <= KernelLengthMax && ObjectNames.Dns1123SubdomainProblem(name) is null;
+        if (isValid && !isOnHost) pod.Spec.Default("hostnameOverride", name);
+        else field.ReportLoss($"{given} as the container's own name; set it in the app's configuration");
+    }
+
     private static void ReadResolver(ImportedPod pod, SourceField service)
     {
-        if (service["hostname"].Text is { } hostname) pod.Spec.Default("hostname", NameFor(hostname));
         foreach (var server in service["dns"].Texts) pod.Spec.Include("dnsConfig.nameservers", server);
         foreach (var domain in service["dns_search"].Texts) pod.Spec.Include("dnsConfig.searches", domain);
         foreach (var option in service["dns_opt"].Texts.Select(text => text.Split(':', 2)))
@@ -106,7 +130,7 @@ internal static partial class ComposeNetwork
                 if (alias is null) pod.Spec.Include("hostAliases", alias = Map(("ip", $"{address}")));
                 alias.Include("hostnames", host.ToLowerInvariant());
             }
-            else field.LeaveOut("a host alias needs a DNS name and an IP address");
+            else field.ReportLoss("the host alias, which needs a DNS name and an IP address");
         }
     }
 

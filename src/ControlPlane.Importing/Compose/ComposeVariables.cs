@@ -5,7 +5,8 @@ using ControlPlane.Importing.Sources;
 namespace ControlPlane.Importing.Compose;
 
 /// <summary>Compose's variable substitution and its <c>.env</c> files. A value is never scanned twice.</summary>
-internal sealed partial class ComposeVariables(Func<string, string?> lookup)
+/// <param name="unset">Receives the names that were used without a value.</param>
+internal sealed partial class ComposeVariables(Func<string, string?> lookup, ISet<string> unset)
 {
     private const int DepthMax = 16;
 
@@ -19,6 +20,8 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
 
     /// <summary>Returns whether the field's value uses a variable that is not set.</summary>
     public bool IsIncomplete(SourceField field) => field.Value is not null && _incomplete.Contains(field);
+
+    public void ReportUnset(string name) => unset.Add(name);
 
     public string Substitute(SourceField field, string text) => Substitute(field, text, 0);
 
@@ -36,7 +39,7 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
         text = text.TrimStart('\uFEFF').Replace("\r\n", "\n");
         var values = new OrderedDictionary<string, string>();
         var known = new ComposeVariables(name => lookup(name) ?? overrides?.GetValueOrDefault(name)
-            ?? values.GetValueOrDefault(name) ?? earlier?.GetValueOrDefault(name));
+            ?? values.GetValueOrDefault(name) ?? earlier?.GetValueOrDefault(name), unset);
         foreach (Match line in (isRaw ? RawLine() : EnvSyntax.Line()).Matches(text))
         {
             if (line.Groups["invalid"].Success)
@@ -75,7 +78,7 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup)
         if (value is not null) return value;
         if (rule.EndsWith('-')) return Substitute(field, rest, depth + 1);
         if (rule.EndsWith('?')) throw field.Error($"needs the variable {name} ({rest}); export it, or set it in .env");
-        field.Warn($"the variable {name} is not set and counts as empty; export it, or set it in .env");
+        ReportUnset(name);
         _incomplete.Add(field);
         return "";
     });

@@ -40,6 +40,10 @@ internal sealed class SourceField
     /// <summary>Substitutes variables in every value that is read, here and below.</summary>
     public Func<SourceField, string, string>? Interpolate { get; init; }
 
+    /// <summary>Receives the lines of <see cref="ReportLoss"/>, here and below. Null adds them to the warnings.
+    /// </summary>
+    public ICollection<string>? Losses { get; init; }
+
     public bool Exists => _node is not null;
 
     public bool IsObject => _node is JsonObject;
@@ -137,6 +141,13 @@ internal sealed class SourceField
         MarkRead();
     }
 
+    /// <summary>Reports something that the app probably depends on. An import prints these last.</summary>
+    public void ReportLoss(string what)
+    {
+        (Losses ?? _warnings).Add($"{Location}: lost: {what}");
+        MarkRead();
+    }
+
     /// <summary>Keeps the whole field out of <see cref="Unread"/>.</summary>
     public void MarkRead()
     {
@@ -167,6 +178,7 @@ internal sealed class SourceField
             Path = path,
             Parent = this,
             Interpolate = Interpolate,
+            Losses = Losses,
         };
         return node is null ? child : (_children ??= [])[name] = child;
     }

@@ -1,5 +1,7 @@
 using System.Text.Json.Nodes;
+using System.Text.Unicode;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Importing.Sources;
 
@@ -15,14 +17,7 @@ internal static class SourceFiles
     public static List<JsonNode> ReadDocuments(string path)
     {
         using var file = path == "-" ? Console.OpenStandardInput() : File.OpenRead(path);
-        var content = new MemoryStream();
-        var buffer = new byte[1 << 16];
-        while (content.Length <= DocumentBytesMax && file.Read(buffer) is > 0 and var count)
-        {
-            content.Write(buffer, 0, count);
-        }
-
-        return content.Length <= DocumentBytesMax ? Parse(content.ToArray(), path)
+        return BoundedInput.ReadOrNull(file, DocumentBytesMax) is { } content ? Parse(content, path)
             : throw new ImportException($"{path}: is larger than {DocumentBytesMax >> 20} MiB; split it up");
     }
 
@@ -31,6 +26,39 @@ internal static class SourceFiles
 
     /// <summary>Resolves a path that is relative to a file.</summary>
     public static string Beside(string file, string path) => Path.Combine(Path.GetDirectoryName(file) ?? "", path);
+
+    /// <summary>
+    /// Returns the files below a directory by relative path, or null unless it has only a few small text files.
+    /// </summary>
+    public static SortedDictionary<string, byte[]>? ReadTextFiles(string directory)
+    {
+        const int EntriesMax = 32;
+        if (!Directory.Exists(directory)) return null;
+        var files = new SortedDictionary<string, byte[]>(StringComparer.Ordinal);
+        try
+        {
+            var entries = new DirectoryInfo(directory).EnumerateFileSystemInfos("*", SearchOption.AllDirectories);
+            foreach (var (index, entry) in entries.Index())
+            {
+                // The names of a volume's items may not start with two dots.
+                if (index == EntriesMax || entry.LinkTarget is not null || entry.Name is ['.', '.', ..]) return null;
+                if (entry is DirectoryInfo || IsPlaceholder(entry.Name)) continue;
+                if (ReadReferenced(entry.FullName) is not { } content || !IsText(content)) return null;
+                files[Path.GetRelativePath(directory, entry.FullName).Replace('\\', '/')] = content;
+            }
+        }
+        catch (UnauthorizedAccessException)
+        {
+            return null;
+        }
+
+        return files.Values.Sum(content => content.Length) is > 0 and <= ReferencedBytesMax ? files : null;
+
+        static bool IsText(byte[] content) => Utf8.IsValid(content) && Array.IndexOf(content, (byte)0) < 0;
+    }
+
+    /// <summary>Returns whether a file exists only so that Git keeps its directory.</summary>
+    public static bool IsPlaceholder(string name) => name is ".gitkeep" or ".keep" or ".gitignore";
 
     /// <summary>Returns a file's content, or null if it is missing, a directory, or larger than 512 KiB.</summary>
     public static byte[]? ReadReferenced(string path) => !File.Exists(path) ? null

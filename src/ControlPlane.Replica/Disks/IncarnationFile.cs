@@ -21,10 +21,19 @@ internal static class IncarnationFile
         Span<byte> bytes = stackalloc byte[12];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes, next);
         BinaryPrimitives.WriteUInt32LittleEndian(bytes[8..], Checksum.Of(bytes[..8]));
-        using (var file = directory.Create(NewFileName))
+        try
         {
+            using var file = directory.Create(NewFileName);
             file.Write(0, bytes);
             file.Sync();
+        }
+        catch (IOException) when (directory.Exists(FileName))
+        {
+            // On a full disk, overwrite the count. It is within one sector, which a disk writes atomically.
+            using var file = directory.Open(FileName);
+            file.Write(0, bytes);
+            file.Sync();
+            return next;
         }
 
         directory.Rename(NewFileName, FileName);

@@ -109,6 +109,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         _ticking = DedicatedThread.RunAsync("raft-tick", Tick);
         // A sole voter need not wait for an election timeout.
         IsSoleVoter = node.Configuration.IsSoleVoter(self);
+        if (IsSoleVoter) PermitReserve();
         if (IsSoleVoter) Post(new ReplicaInput.Campaign());
     }
 
@@ -117,6 +118,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     public Leadership Leadership => _io.Leadership.Value;
 
     public IReadOnlyList<MemberStatus> Members => _io.Members;
+
+    public void PermitReserve() => _storage.Log.PermitReserve();
 
     /// <summary>
     /// Completes with the reason if the cluster rejects this member permanently: it was removed, it lost its data, or
@@ -309,7 +312,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         {
             var directory = new DiskDirectory(options.DataDirectory);
             directoryLock = DirectoryLock.Acquire(options.DataDirectory);
-            storage = MemberStorage.Open(directory);
+            storage = MemberStorage.Open(directory, new() { ReserveSegments = options.ReserveSegments });
             foreach (var damage in storage.SnapshotDamage)
             {
                 options.Logger.LogError(

@@ -22,13 +22,7 @@ public abstract class InterPodRule(PodSet pods, Topology topology, string reason
     {
         var counts = Count();
         var (least, most) = BoundsOf(counts);
-        var domains = topology.DomainOfRows();
-        for (var row = 0; row < domains.Length; row++)
-        {
-            var domain = domains[row];
-            var isOpen = domain == Topology.None ? !NeedsDomain : counts[domain] >= least && counts[domain] <= most;
-            if (!isOpen) rows[row >> 3] &= (byte)~(1 << (row & 7));
-        }
+        topology.RetainWithin(rows, counts, least, most, NeedsDomain);
     }
 
     /// <summary>Returns whether the rule admits one row.</summary>

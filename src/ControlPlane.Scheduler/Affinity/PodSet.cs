@@ -37,6 +37,21 @@ public class PodSet
     {
     }
 
+    /// <summary>Fills a bitmap with the rows that have exactly this positive number of pods.</summary>
+    /// <returns>The next higher number that a row has, or null.</returns>
+    internal int? MarkRowsWith(int podCount, Span<byte> rows)
+    {
+        rows.Clear();
+        int? next = null;
+        foreach (var (row, count) in _countOn)
+        {
+            if (count == podCount) RowBits.Set(rows, row, true);
+            else if (count > podCount) next = Math.Min(count, next ?? count);
+        }
+
+        return next;
+    }
+
     /// <summary>Clears the bits of the rows that host any of these pods.</summary>
     internal void ExcludeOccupiedRows(Span<byte> rows)
     {

@@ -75,16 +75,6 @@ public sealed class ReplicaSpread(Topology zones, NodeFilter reachable) : PodSet
     private void RetainEmptiestZones(Span<byte> rows)
     {
         var counts = CountIn(zones, reachable.Rows());
-        var domains = zones.DomainOfRows();
-        var least = int.MaxValue;
-        for (var row = 0; row < domains.Length; row++)
-        {
-            if (domains[row] != Topology.None && RowBits.Has(rows, row)) least = Math.Min(least, counts[domains[row]]);
-        }
-
-        for (var row = 0; row < domains.Length; row++)
-        {
-            if (domains[row] != Topology.None && counts[domains[row]] > least) RowBits.Set(rows, row, false);
-        }
+        zones.RetainWithin(rows, counts, 0, zones.LeastOf(counts, rows), needsDomain: false);
     }
 }

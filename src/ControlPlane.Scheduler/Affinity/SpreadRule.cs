@@ -19,15 +19,8 @@ public sealed class SpreadRule(
 
     protected override (int Least, int Most) BoundsOf(ReadOnlySpan<int> counts)
     {
-        var domains = Topology.DomainOfRows();
         var rows = counted.Rows();
-        var fewest = int.MaxValue;
-        for (var row = 0; row < domains.Length; row++)
-        {
-            if (domains[row] == Topology.None || !RowBits.Has(rows, row)) continue;
-            fewest = Math.Min(fewest, counts[domains[row]]);
-        }
-
+        var fewest = Topology.LeastOf(counts, rows);
         if (domainsMin > 1 && Topology.CountDomains(rows) < domainsMin) fewest = 0;
         return (0, (int)Math.Min(int.MaxValue, (long)skewMax + fewest - (isMember ? 1 : 0)));
     }

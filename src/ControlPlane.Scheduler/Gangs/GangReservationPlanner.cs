@@ -10,17 +10,19 @@ namespace ControlPlane.Scheduler.Gangs;
 /// </summary>
 public static class GangReservationPlanner
 {
-    /// <summary>Chooses, for each pod, the node with the smallest shortfall.</summary>
+    /// <summary>Chooses, for each pod, the node that is free first, and then that with the least shortfall.</summary>
     /// <param name="reservedOn">
     /// Returns the amount of a resource on a row that is already reserved and so will not become free.
     /// </param>
     /// <param name="stayingOn">Returns the pods behind that amount, with their GPUs. Null ignores those GPUs.</param>
+    /// <param name="freeAt">Returns a sort key for when a row fits one more such pod. Null if none is known.</param>
     /// <returns>
     /// The indexes and rows of the required pods. Empty if the gang would not fit even with no pods running.
     /// </returns>
     public static ImmutableArray<(int Pod, int Row)> Choose(
         NodeTable table, IReadOnlyList<PodClass> pods, GangShape gang, Func<int, int, long> reservedOn,
-        Func<int, IEnumerable<(PodClass Class, GpuSet Gpus)>>? stayingOn = null)
+        Func<int, IEnumerable<(PodClass Class, GpuSet Gpus)>>? stayingOn = null,
+        Func<PodClass, int, long>? freeAt = null)
     {
         var version = table.AvailabilityVersion;
         var places = new Stack<(int Pod, int Row, GpuSet Gpus)>();
@@ -38,7 +40,7 @@ public static class GangReservationPlanner
             var staysOnNode = places.TryPeek(out var last) && ReferenceEquals(wanted, pods[last.Pod])
                 && wanted.Affinity.Rules.IsEmpty && tally.ShortfallOf(wanted, last.Row) == 0
                 && tally.HasGpusFor(wanted, last.Row);
-            var row = staysOnNode ? last.Row : tally.BestRowFor(wanted);
+            var row = staysOnNode ? last.Row : tally.BestRowFor(wanted, freeAt);
             if (row == BestFit.None) return false;
             places.Push((pod, row, wanted.Assign(table, row)));
             tally.Count(wanted, row, 1);
@@ -92,21 +94,18 @@ public static class GangReservationPlanner
             return scratch.UsableOf(0, milli) >= milli;
         }
 
-        public int BestRowFor(PodClass wanted)
+        public int BestRowFor(PodClass wanted, Func<PodClass, int, long>? freeAt)
         {
             var open = wanted.FeasibleRows(table);
             var best = BestFit.None;
-            var least = double.PositiveInfinity;
-            for (var row = 0; row < table.RowCount && least > 0; row++)
+            var least = (Time: long.MaxValue, Shortfall: double.PositiveInfinity);
+            for (var row = 0; row < table.RowCount && least.Shortfall > 0; row++)
             {
-                if (!RowBits.Has(open, row) || ShortfallOf(wanted, row) is not { } shortfall || shortfall >= least)
-                {
-                    continue;
-                }
-
-                if (!HasGpusFor(wanted, row)) continue;
+                if (!RowBits.Has(open, row) || ShortfallOf(wanted, row) is not { } shortfall) continue;
+                var rank = (freeAt?.Invoke(wanted, row) ?? 0, shortfall);
+                if (rank.CompareTo(least) >= 0 || !HasGpusFor(wanted, row)) continue;
                 best = row;
-                least = shortfall;
+                least = rank;
             }
 
             return best;

@@ -105,6 +105,7 @@ public sealed class PreemptionRule
         if (isOtherCapacity) return ground == Ground.Guarantee ? Obstacle.None : Obstacle.Tier;
         // Pods have died for a nomination, so an equal queue waits until the pod runs.
         if (ground == Ground.Share && victim.Kind == HolderKind.Nomination) return Obstacle.Share;
+        if (ground == Ground.Share && victim.KeepsTurn) return Obstacle.Share;
         if (victim.Queue is { } queue) return JudgeBetweenQueues(victim, queue);
         return ground == Ground.Guarantee || Pod.Queue.Tier == QueueTier.Production ? Obstacle.None : Obstacle.Tier;
     }

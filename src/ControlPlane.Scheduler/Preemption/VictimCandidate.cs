@@ -52,6 +52,9 @@ public sealed record VictimCandidate(
     /// <summary>The number of such pods that its queue must be able to spare, for an equal queue to take it.</summary>
     public int UnitSize { get; init; } = 1;
 
+    /// <summary>Whether the preemptor must wait for its time limit, rather than take it for a share.</summary>
+    public bool KeepsTurn { get; init; }
+
     /// <summary>The ready pods of its app. Null unless it is one of them.</summary>
     public ReadyPods? App { get; init; }
 }

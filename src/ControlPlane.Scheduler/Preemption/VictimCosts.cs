@@ -47,7 +47,7 @@ internal sealed class VictimCosts(PreemptionRule rule)
         foreach (var victim in victims)
         {
             worst = Math.Max(worst, LossOf(victim) + (TakesLast(victim) ? 1 : 0));
-            podCount += 1 + victim.CompanionCount;
+            podCount += SizeOf(victim);
         }
 
         return ((Int128)protectedCount << 96) + ((Int128)worst << 32) + podCount;
@@ -56,9 +56,12 @@ internal sealed class VictimCosts(PreemptionRule rule)
     private static int Compare((long Loss, VictimCandidate Victim) left, (long Loss, VictimCandidate Victim) right)
     {
         var order = left.Loss.CompareTo(right.Loss);
-        if (order == 0) order = left.Victim.CompanionCount.CompareTo(right.Victim.CompanionCount);
+        if (order == 0) order = SizeOf(left.Victim).CompareTo(SizeOf(right.Victim));
         return order != 0 ? order : left.Victim.Age.CompareTo(right.Victim.Age);
     }
+
+    // The number of pods whose work is lost.
+    private static int SizeOf(VictimCandidate victim) => Math.Max(victim.UnitSize, 1 + victim.CompanionCount);
 
     private bool TakesLast(VictimCandidate victim)
     {

@@ -32,6 +32,9 @@ public sealed class TurnOrder
 
     internal TurnOrder(QueueTree tree) => _tree = tree;
 
+    /// <summary>The reservation, or null. It is its queue's turn, and so counts as if it ran.</summary>
+    public (QueueNode Queue, ImmutableArray<ResourceAmount> Requests)? Reserved { get; set; }
+
     /// <summary>The position to pass to <see cref="Choose"/> after adding contenders.</summary>
     internal int Mark => _contenders.Count;
 
@@ -202,7 +205,9 @@ public sealed class TurnOrder
     private double ShareOf(QueueNode side, int resource, long added)
     {
         var total = (double)_tree.Table.TotalOf(resource);
-        return total > 0 ? (double)(_tree.RunningOf(side, resource) + added) / total / side.Settings.Weight : 0;
+        var used = _tree.RunningOf(side, resource) + added;
+        if (Reserved is var (queue, requests) && side.Contains(queue)) used += NodeTable.AmountOf(requests, resource);
+        return total > 0 ? (double)used / total / side.Settings.Weight : 0;
     }
 
     /// <summary>What the contenders request of one resource.</summary>

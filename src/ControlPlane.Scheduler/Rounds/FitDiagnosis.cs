@@ -35,10 +35,7 @@ public sealed record FitDiagnosis(
                 continue;
             }
 
-            foreach (var shortage in fit.Shortages)
-            {
-                Count(shortage.Resource == "pods" ? "Too many pods" : $"Insufficient {shortage.Resource}");
-            }
+            foreach (var shortage in fit.Shortages) Count(ReasonOf(shortage));
         }
 
         // Compute this for the nearest node only, since it scans all nodes.
@@ -51,6 +48,17 @@ public sealed record FitDiagnosis(
 
         void Count(string reason) => reasons[reason] = reasons.GetValueOrDefault(reason) + 1;
     }
+
+    /// <summary>Returns why a pod class does not fit one node, or null if it does.</summary>
+    public static string? ReasonOn(NodeTable table, PodClass wanted, int row)
+    {
+        if (wanted.Constraints.Obstacle is { } obstacle) return obstacle;
+        var fit = NearestFit.Of(table, wanted, row, table.AttributesOf(row)!, InterPodRejections(table, wanted)[row]);
+        return fit.Rejection ?? fit.Shortages.Select(ReasonOf).FirstOrDefault();
+    }
+
+    private static string ReasonOf(Shortage shortage) =>
+        shortage.Resource == "pods" ? "Too many pods" : $"Insufficient {shortage.Resource}";
 
     /// <summary>Returns, for each row, the reason why inter-pod rules exclude it, or null.</summary>
     private static string?[] InterPodRejections(NodeTable table, PodClass wanted)

@@ -212,7 +212,7 @@ public sealed class PodClass
     }
 
     /// <summary>Clears the unschedulable mark.</summary>
-    internal void ClearUnschedulable() => _unschedulableAt = 0;
+    public void ClearUnschedulable() => _unschedulableAt = 0;
 
     /// <summary>Marks the class as unschedulable for the table's current state.</summary>
     public void MarkUnschedulable(NodeTable table) => _unschedulableAt = VersionOf(table);

@@ -51,7 +51,7 @@ internal static class AgeKeys
     public static List<byte[]> ReadFile(string flag, string path)
     {
         if (!File.Exists(path)) throw new InputException($"{flag}: no such file; specify the private key's file");
-        var keys = ParsePrivateLines(File.ReadLines(path));
+        var keys = ParsePrivateLines(BoundedInput.ReadLines(path));
         return keys.Count > 0 ? keys : throw new InputException(
             $"{flag}: {path} has no valid AGE-SECRET-KEY-1… line; specify the file from `backup keygen`");
     }

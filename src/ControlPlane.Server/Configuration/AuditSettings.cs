@@ -61,7 +61,8 @@ internal static class AuditSettings
     {
         try
         {
-            return AuditPolicy.Parse(YamlDocuments.Read(File.ReadAllBytes(path), path) is [var one] ? one.Root : null);
+            var documents = YamlDocuments.Read(BoundedInput.ReadBytes(path), path);
+            return AuditPolicy.Parse(documents is [var one] ? one.Root : null);
         }
         catch (Exception error) when (error is FormatException or ManifestException or IOException
             or UnauthorizedAccessException or ArgumentException)

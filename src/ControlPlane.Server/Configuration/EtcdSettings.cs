@@ -53,7 +53,7 @@ internal sealed record EtcdSettings(
 
         try
         {
-            return File.ReadLines(passwordFile).FirstOrDefault() is { Length: > 0 } password
+            return BoundedInput.ReadLines(passwordFile)[0] is { Length: > 0 } password
                 ? etcd with { Login = new(user, password) }
                 : throw new InputException($"--etcd-password-file: put the password on line 1 of {passwordFile}");
         }

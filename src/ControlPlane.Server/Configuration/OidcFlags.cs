@@ -98,7 +98,7 @@ internal sealed class OidcFlags(SettingTable table)
     {
         try
         {
-            return given[setting] is { Length: > 0 } path ? parse(File.ReadAllText(path)) : null;
+            return given[setting] is { Length: > 0 } path ? parse(BoundedInput.ReadText(path)) : null;
         }
         catch (Exception unusable)
             when (unusable is IOException or UnauthorizedAccessException or CryptographicException)

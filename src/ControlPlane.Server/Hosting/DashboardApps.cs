@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Images;
-using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Operations;
@@ -13,6 +12,7 @@ using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Client.Http;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Databases.Engines;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Hosting;

@@ -5,6 +5,7 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Dashboard;
+using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
@@ -31,10 +32,10 @@ internal sealed class DashboardHost : IAsyncDisposable
         new(Addresses.ToClientUrl(new Uri(_app.Urls.First()), host), $"/#{ticket}");
 
     /// <exception cref="UserException">The port is in use.</exception>
-    public static async Task<DashboardHost> StartAsync(IPEndPoint listen, ServerAccess access,
+    public static async Task<DashboardHost> StartAsync(IPEndPoint listen, ServerAccess access, ClusterWatch watch,
         ApiServerHost api, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
     {
-        var app = WebListener.Build(listen, identity, log);
+        var app = WebListener.Build(listen, identity, log, DashboardEndpoints.AddDashboard);
         var stopping = new CancellationTokenSource();
         app.UseWebSockets();
         app.UseAudit(api.Audit, "dashboard",
@@ -43,7 +44,11 @@ internal sealed class DashboardHost : IAsyncDisposable
         app.MapDashboard(
             new(api.Client, api.Logs, () => api.Kinds, document => YamlDocuments.Write(document, sortKeys: false),
                 ReadYaml, user => new DashboardUser(api, DashboardLogin.CallerOf(user)), () => api.Revisions,
-                access, api.UsageHistory),
+                access, api.UsageHistory)
+            {
+                Watch = watch,
+                Audit = (user, path, query) => api.Audit?.BeginStream(DashboardLogin.CallerOf(user), path, query),
+            },
             identity.Dashboard, TimeProvider.System, stopping.Token);
         app.MapSingleSignOn(api.Oidc is { } oidc ? new DashboardSignOn(oidc, identity.Dashboard) : null);
         await WebListener.StartAsync(app, $"the dashboard on {listen}", ServerFlags.DashboardListen, cancellationToken);

@@ -1,6 +1,7 @@
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
+using ControlPlane.Dashboard.Live;
 using ControlPlane.Etcd.Hosting;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -25,8 +26,11 @@ internal static class ListenerAudit
         {
             var origin = AuditOrigin.Current = AuditOrigin.Of(http, via);
             var access = AccessRequest.ForPath(http.Request.Method.ToLowerInvariant(), http.Request.Path);
+
+            // The hub logs each stream instead of each poll.
+            var isTransport = http.Request.Path.StartsWithSegments(PageHubEndpoint.Path);
             var record = http.Request.Headers.Authorization.ToString().Split(' ', 2) is ["Bearer", var token]
-                && callerOf(token) is { } caller
+                && !isTransport && callerOf(token) is { } caller
                 ? audit.Begin(http, caller, access, via, isLongRunning: access.Verb == "get") : null;
             try
             {
@@ -38,6 +42,14 @@ internal static class ListenerAudit
                 record?.Complete(http.Response.StatusCode);
             }
         });
+    }
+
+    /// <summary>Logs a stream of the dashboard's hub like the equivalent GET request.</summary>
+    public static StreamAudit? BeginStream(this AuditLog audit, Caller caller, string path, string query)
+    {
+        // UseAudit has set the origin in the request that opened the connection.
+        var record = audit.Begin(caller, AccessRequest.ForPath("get", path), AuditOrigin.Current!, path + query, null);
+        return record is null ? null : new(record.StartResponse, code => record.Complete(code));
     }
 
     /// <summary>Logs a call as a non-resource request whose verb is the gRPC method, such as <c>put</c>.</summary>

@@ -75,6 +75,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
                 Tls = new PeerTls(identity.PeerCertificate, identity.Trust),
                 Encryption = identity.Encryption,
                 Logger = log,
+                ReserveSegments = 4,
                 QuotaBytes = settings.FindValue(ServerFlags.Quota),
             };
             var snapshotEntries = settings.Get(ServerFlags.SnapshotEntries);
@@ -122,10 +123,11 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
         var reading = etcd.CaFile;
         try
         {
-            if (etcd.CaFile is not null) authorities.ImportFromPemFile(etcd.CaFile);
+            if (etcd.CaFile is not null) authorities.ImportFromPem(BoundedInput.ReadText(etcd.CaFile));
             reading = etcd.CertFile;
             return new EtcdCredentials(authorities,
-                etcd.CertFile is null ? null : X509Certificate2.CreateFromPemFile(etcd.CertFile, etcd.KeyFile));
+                etcd.CertFile is null ? null : X509Certificate2.CreateFromPem(
+                    BoundedInput.ReadText(etcd.CertFile), BoundedInput.ReadText(etcd.KeyFile ?? etcd.CertFile)));
         }
         catch (Exception unusable)
             when (unusable is CryptographicException or IOException or UnauthorizedAccessException)

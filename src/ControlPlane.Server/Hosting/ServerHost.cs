@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Authentication;
@@ -11,6 +12,7 @@ using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Databases.Running;
 using ControlPlane.Etcd.Hosting;
 using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
@@ -36,6 +38,7 @@ internal sealed class ServerHost : IAsyncDisposable
     private readonly TaskSupervisor _tasks;
     private readonly MesosHost? _mesos;
     private readonly ServerAccess _access;
+    private readonly ProblemSource _problems;
     private DashboardHost? _dashboard;
     private EtcdHost? _etcd;
 
@@ -67,6 +70,7 @@ internal sealed class ServerHost : IAsyncDisposable
         others.Add(context => new NotificationController(context, _access, surveys, () => api.Kinds));
         var volumeMetrics = new VolumeBackupMetrics(api.Metrics);
         others.Add(context => new VolumeCopyController(context, api, backups, backupOwners, volumeMetrics));
+        others.Add(context => new DatabaseController(context, new DatabaseHooks(api).ExecAsync, () => opened.Id));
         if (opened.Member is { } member)
         {
             var sources = new BackupSources(
@@ -93,9 +97,8 @@ internal sealed class ServerHost : IAsyncDisposable
             LatestRevision = () => api.Revision,
         }.RunAsync(ended);
         _tasks = new(log, TimeProvider.System);
-        _tasks.Run("idle-gc", IdleGc.RunAsync);
-        _tasks.Run("small-heap-gc", SmallHeapGc.RunAsync);
-        _tasks.Run("heap-gc", HeapGrowthGc.RunAsync);
+        _problems = new(api, _access, surveys, _tasks);
+        StartGcTasks();
         _tasks.Run("health-survey", surveys.RunAsync);
         _tasks.Every("suspect-pings", SuspectList.RefuteInterval, stopping => SuspectList.RefuteAsync(
             api.FindLocally(SuspectList.Key), api.Pings, api.Client, TimeProvider.System, stopping));
@@ -158,9 +161,8 @@ internal sealed class ServerHost : IAsyncDisposable
             await loading;
             ServerHost? running = null;
             var heartbeats = new HeartbeatListener();
-            var api = await ListenAsync(settings, identity, opened.Store, heartbeats,
-                (host, caller) => running?._dashboard?.LinkFor(host, identity.Dashboard.IssueLink(caller)),
-                log, cancellationToken);
+            var api = await ListenAsync(
+                settings, identity, opened.Store, heartbeats, () => running, log, cancellationToken);
             try
             {
                 var mesos = !settings.Has(ServerFlags.MesosListen) ? null
@@ -181,8 +183,8 @@ internal sealed class ServerHost : IAsyncDisposable
                 if (ranges is not null) identity.AddHost(ClusterRanges.Read(ranges.Object("data")).ApiAddress);
                 if (settings.Find(ServerFlags.DashboardListen) is { } listen)
                 {
-                    server._dashboard =
-                        await DashboardHost.StartAsync(listen, server._access, api, identity, log, cancellationToken);
+                    server._dashboard = await DashboardHost.StartAsync(
+                        listen, server._access, server._problems.Watch, api, identity, log, cancellationToken);
                 }
 
                 return server;
@@ -208,6 +210,13 @@ internal sealed class ServerHost : IAsyncDisposable
         await await Task.WhenAny(
             cancelled.Task, _opened.Expelled, _tasks.WhenFailed, _api.WhenFailed, _etcd?.WhenFailed ?? cancelled.Task);
         ThrowIfExpelled();
+    }
+
+    private void StartGcTasks()
+    {
+        _tasks.Run("idle-gc", IdleGc.RunAsync);
+        _tasks.Run("small-heap-gc", SmallHeapGc.RunAsync);
+        _tasks.Run("heap-gc", HeapGrowthGc.RunAsync);
     }
 
     private void CertifyPublicHosts(string advertised)
@@ -280,7 +289,7 @@ internal sealed class ServerHost : IAsyncDisposable
 
     private static async Task<ApiServerHost> ListenAsync(
         ServerSettings settings, PkiDirectory identity, IReplicatedStore store, HeartbeatListener heartbeats,
-        Func<string, Caller, Uri?> dashboardLink, ConsoleLog log, CancellationToken cancellationToken)
+        Func<ServerHost?> running, ConsoleLog log, CancellationToken cancellationToken)
     {
         var second = settings.Find(ServerFlags.PublicListen);
         try
@@ -297,7 +306,10 @@ internal sealed class ServerHost : IAsyncDisposable
                 TokenKeys = () => identity.Keys.TokenKeys,
                 Keys = new KeyAdministration(identity, store, TimeProvider.System),
                 Oidc = settings.Oidc,
-                DashboardLink = dashboardLink,
+                DashboardLink = (host, caller) =>
+                    running()?._dashboard?.LinkFor(host, identity.Dashboard.IssueLink(caller)),
+                Problems = caller => running()?._problems.ReaderFor(caller)
+                    ?? throw ApiErrors.ServiceUnavailable("the server is starting; try again"),
                 NodeLoss = settings.NodeLoss,
                 History = settings.Get(ServerFlags.History),
                 ElectionTimeout = settings.ElectionTimeout,

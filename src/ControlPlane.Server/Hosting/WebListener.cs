@@ -17,7 +17,8 @@ internal static class WebListener
 {
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(30);
 
-    public static WebApplication Build(IPEndPoint listen, PkiDirectory identity, ConsoleLog log)
+    public static WebApplication Build(
+        IPEndPoint listen, PkiDirectory identity, ConsoleLog log, Action<IServiceCollection>? addServices = null)
     {
         var builder = WebServers.CreateBuilder(log, DrainTimeout, kestrel =>
         {
@@ -29,6 +30,7 @@ internal static class WebListener
             });
         });
         builder.Services.AddRoutingCore();
+        addServices?.Invoke(builder.Services);
         return builder.Build();
     }
 

@@ -42,9 +42,12 @@ internal static class AdminKubeConfig
         return path;
     }
 
+    public static string ToYaml(IReadOnlyList<Uri> servers, string authorityPem, IssuedCertificate admin) =>
+        KubeConfigWriter.ToYaml(
+            "controlplane", PkiDirectory.AdminName, servers, authorityPem, admin.CertificatePem, admin.KeyPem);
+
     private static void Write(string path, IReadOnlyList<Uri> servers, string authorityPem, IssuedCertificate admin) =>
-        AtomicFile.WriteSecret(path, KubeConfigWriter.ToYaml(
-            "controlplane", PkiDirectory.AdminName, servers, authorityPem, admin.CertificatePem, admin.KeyPem));
+        AtomicFile.WriteSecret(path, ToYaml(servers, authorityPem, admin));
 
     private static ClientConfig? TryLoad(string path)
     {

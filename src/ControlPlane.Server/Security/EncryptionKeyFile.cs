@@ -17,7 +17,7 @@ internal static class EncryptionKeyFile
         var encryption = new StoreEncryption(path);
         try
         {
-            var keys = Path.Exists(path) ? Parse(File.ReadAllText(path)) : [];
+            var keys = Path.Exists(path) ? Parse(BoundedInput.ReadText(path)) : [];
             encryption.Replace(keys, keys.LastOrDefault()?.Id);
             return encryption;
         }

@@ -4,8 +4,8 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Apps.Engines;
-using ControlPlane.Apps.Versions;
+using ControlPlane.Databases.Engines;
+using ControlPlane.Databases.Objects;
 
 namespace ControlPlane.Server.Volumes;
 

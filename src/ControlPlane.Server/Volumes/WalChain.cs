@@ -51,6 +51,14 @@ internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasG
             throw Rejection("has no backup since the last restore, undo or move", chains);
         }
 
+        // After a destroy, the newest marker is of an empty database. A rebuilt member's new claim keeps the chain.
+        var isRecreated = chains.Zip(chains.Skip(1)).Any(pair => pair.First.Marker.Origin != pair.Second.Marker.Origin
+            && pair.First.Marker.Chain != pair.Second.Marker.Chain);
+        if (time is null && isRecreated)
+        {
+            throw Rejection("is of a database that was recreated, so its end may lack the earlier data", chains);
+        }
+
         var chain = chains.FindLast(one => time is null || one.Marker.Time <= time);
         if (time is null && !chain!.HasGap) return chain;
         if (chain is not null && time <= chain.End)

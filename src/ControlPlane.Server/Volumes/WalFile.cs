@@ -23,6 +23,9 @@ internal sealed partial record WalFile(
 
     public long SizeBytes { get; init; }
 
+    /// <summary>The <see cref="BackupName.Origin"/> of a marker's backup. Only a recovery looks it up.</summary>
+    public string? Origin { get; init; }
+
     public bool IsMarker => Last is null;
 
     public long Timeline => First >> 40;

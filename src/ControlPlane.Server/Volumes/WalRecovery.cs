@@ -7,7 +7,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Engines;
+using ControlPlane.Databases.Engines;
 using ControlPlane.Images.Layers;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
@@ -38,6 +38,8 @@ internal sealed partial class WalRecovery(
         var files = (await WalFile.ListAsync(storage, stop)).FindAll(file => file.Claim == claim
             && (file.Owner == owner.Id || owner.Ancestors.Contains(file.Owner))
             && (!file.IsMarker || bases.Contains((file.Time, file.Owner))));
+        files = files.ConvertAll(
+            file => file with { Origin = bases[(file.Time, file.Owner)].FirstOrDefault()?.Origin });
         var found = WalChain.To(target.Time, files,
             volume is null ? null : (DatabaseVolumes.ChainOf(volume, pod), volume.Metadata.CreationTimestamp));
         return new(settings, WalFile.PrefixOf(team), found, target.Time, stop)
@@ -47,7 +49,7 @@ internal sealed partial class WalRecovery(
     }
 
     /// <summary>Writes <c>recovery/</c> as a gzipped tar archive without an end, which the backup continues.</summary>
-    /// <exception cref="InvalidDataException">A batch is damaged, or lacks a segment.</exception>
+    /// <exception cref="VolumeCopyException">A batch is damaged, or lacks a segment.</exception>
     public async Task WriteAsync(Stream archive)
     {
         await using var output = new GZipStream(archive, CompressionLevel.Fastest, leaveOpen: true);
@@ -59,11 +61,26 @@ internal sealed partial class WalRecovery(
         foreach (var batch in chain.Batches)
         {
             await using var content = (await storage.ReadAsync(batch.Name, stop)).Content;
-            await StreamPipe.RunAsync(
-                plain => AgeFile.DecryptAsync(content, plain, settings.Keys, VolumeBackupSettings.KeyFlag, stop),
-                async plain => next = await CopySegmentsAsync(plain, output, next));
-            if (next <= batch.Last) throw new InvalidDataException($"{batch.Name} has a gap; choose an earlier time");
+            try
+            {
+                await StreamPipe.RunAsync(
+                    plain => AgeFile.DecryptAsync(content, plain, settings.Keys, VolumeBackupSettings.KeyFlag, stop),
+                    async plain => next = await CopySegmentsAsync(plain, output, next));
+                if (next <= batch.Last) throw new InvalidDataException("it lacks a segment");
+            }
+            catch (InvalidDataException damage)
+            {
+                throw new VolumeCopyException($"cannot read the WAL file {prefix}{batch.Name} ({damage.Message}); "
+                    + AdviceBefore(batch));
+            }
         }
+    }
+
+    private string AdviceBefore(WalFile damaged)
+    {
+        // WalChain.To also takes the two batches that follow a time.
+        var limit = chain.Batches.ElementAtOrDefault(chain.Batches.IndexOf(damaged) - 2)?.Time.AddSeconds(-1);
+        return limit > chain.Marker.Time ? $"choose a time up to {limit:u}, or a backup" : "choose a backup";
     }
 
     /// <returns>The first segment that was not copied.</returns>

@@ -4,7 +4,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Apps.Engines;
+using ControlPlane.Databases.Engines;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
 

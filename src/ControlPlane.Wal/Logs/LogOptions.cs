@@ -14,4 +14,10 @@ public sealed record LogOptions
     /// every rollover allocates a file. The WAL keeps at most one more than its last compaction freed (ADR 153).
     /// </summary>
     public int SpareSegmentsMax { get; init; } = 64;
+
+    /// <summary>The number of files kept for <see cref="WriteAheadLog.PermitReserve"/>.</summary>
+    public int ReserveSegments { get; init; }
+
+    /// <summary>The size of each. 4 MiB holds the largest object, or some thousand ordinary writes.</summary>
+    public long ReserveSegmentBytes { get; init; } = 4L << 20;
 }

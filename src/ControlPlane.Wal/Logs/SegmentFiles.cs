@@ -8,6 +8,8 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
     private readonly List<string> _spares = [];
     private ulong _recyclesFrom;
 
+    public SegmentReserve Reserve { get; } = new(directory, options);
+
     /// <summary>
     /// Returns the existing segment numbers in ascending order. Deletes incomplete segments and collects the spares.
     /// </summary>
@@ -32,24 +34,42 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
     /// <exception cref="StorageFullException">The segment could not be created. Nothing has changed.</exception>
     public Segment Create(SegmentHeader header, long sizeMin, Func<IOException, Exception>? failure = null)
     {
-        var path = Path.Combine(directory.Path, SegmentNames.Of(header.Sequence));
-        IStorageFile? file = null;
-        var name = SegmentNames.Temporary;
+        string? spare = null;
+        if (_spares.Count > 0)
+        {
+            // The spare's old records are harmless, because their positions do not match.
+            spare = _spares[^1];
+            _spares.RemoveAt(_spares.Count - 1);
+        }
+
         try
         {
-            if (_spares.Count > 0)
-            {
-                // The spare's old records are harmless, because their positions do not match.
-                name = _spares[^1];
-                _spares.RemoveAt(_spares.Count - 1);
-                file = directory.Open(name);
-            }
-            else
-            {
-                file = directory.Create(name);
-            }
+            var segment = CreateFrom(spare, header, Math.Max(options.SegmentBytes, sizeMin), failure);
+            RefillReserve();
+            return segment;
+        }
+        catch (StorageFullException)
+        {
+            if (Reserve.Acquire(sizeMin) is not { } reserved) throw;
+            return CreateFrom(reserved, header, options.ReserveSegmentBytes, failure);
+        }
+    }
 
-            file.Allocate(Math.Max(options.SegmentBytes, sizeMin));
+    public void RefillReserve()
+    {
+        if (!Reserve.TryRefill()) Discard(SegmentNames.Temporary);
+    }
+
+    /// <param name="existing">The file to reuse, or null.</param>
+    private Segment CreateFrom(string? existing, SegmentHeader header, long size, Func<IOException, Exception>? failure)
+    {
+        var path = Path.Combine(directory.Path, SegmentNames.Of(header.Sequence));
+        IStorageFile? file = null;
+        var name = existing ?? SegmentNames.Temporary;
+        try
+        {
+            file = existing is null ? directory.Create(name) : directory.Open(name);
+            file.Allocate(size);
             var bytes = new byte[SegmentHeader.Size];
             header.Write(bytes);
             file.Write(0, bytes);

@@ -68,7 +68,9 @@ public sealed class WriteAheadLog : IDisposable
         var mark = DurableMark.Open(directory);
         try
         {
-            return new WriteAheadLog(files, mark, LogRecovery.Run(directory, sequences, mark));
+            var recovery = LogRecovery.Run(directory, sequences, mark);
+            files.RefillReserve();
+            return new WriteAheadLog(files, mark, recovery);
         }
         catch
         {
@@ -269,6 +271,9 @@ public sealed class WriteAheadLog : IDisposable
             return _content.Last.Index;
         }
     }
+
+    /// <summary>Lets the next segment come from the reserve if the disk has no space for it. Thread-safe.</summary>
+    public void PermitReserve() => _files.Reserve.Permit();
 
     /// <summary>Like <see cref="Compact"/>, but also frees segments if the index is already compacted.</summary>
     public void Purge(ulong index)

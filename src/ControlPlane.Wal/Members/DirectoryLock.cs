@@ -31,12 +31,24 @@ public sealed class DirectoryLock : IDisposable
             throw new DirectoryInUseException(directory, HolderOf(Path.Combine(directory, HolderFileName)), exception);
         }
 
-        File.WriteAllText(
-            Path.Combine(directory, HolderFileName), Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
+        RecordHolder(Path.Combine(directory, HolderFileName));
         return new DirectoryLock(file);
     }
 
     public void Dispose() => _file.Dispose();
+
+    private static void RecordHolder(string path)
+    {
+        try
+        {
+            File.WriteAllText(path, Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
+        }
+        catch (IOException)
+        {
+            // A server must start on a full disk.
+            return;
+        }
+    }
 
     private static int? HolderOf(string path)
     {

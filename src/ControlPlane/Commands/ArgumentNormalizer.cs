@@ -1,14 +1,19 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands;
 
 /// <summary>
 /// Handles common kubectl habits: <c>help get</c>, global options before the command, and commands that only kubectl
-/// has. Pure.
+/// has.
 /// </summary>
 internal static class ArgumentNormalizer
 {
-    private static readonly string[] ClusterOptionNames = ["--kubeconfig", "--context", "--namespace", "-n"];
+    private const int ResponseFileDepthMax = 8;
+
+    private static readonly string[] ClusterOptionNames =
+        ["--kubeconfig", "--context", "--namespace", "-n", "--request-timeout"];
 
     private static readonly HashSet<string> KubectlCommands = new(StringComparer.Ordinal)
     {
@@ -53,14 +58,40 @@ internal static class ArgumentNormalizer
     /// <summary>
     /// Parses a command line. <c>@NAME</c> is a response file only if that exists, so <c>@daily</c> can be a value.
     /// </summary>
+    /// <exception cref="InputException">A switch has an invalid value.</exception>
     public static ParseResult Parse(Command command, IReadOnlyList<string> arguments)
     {
-        var configuration = new ParserConfiguration();
-        if (!arguments.Any(argument => argument is ['@', .. var file] && File.Exists(file)))
+        var expanded = ExpandResponseFiles(arguments, depth: 0);
+        var chosen = ParseLiterally(command, expanded).CommandResult.Command;
+        return ParseLiterally(command, SwitchValues.Normalize(chosen, expanded));
+    }
+
+    /// <summary>Parses without reading any file.</summary>
+    public static ParseResult ParseLiterally(Command command, IReadOnlyList<string> arguments) =>
+        command.Parse(arguments, new ParserConfiguration { ResponseFileTokenReplacer = null });
+
+    // The library's own expansion limits neither the size nor the nesting.
+    private static List<string> ExpandResponseFiles(IEnumerable<string> arguments, int depth)
+    {
+        var expanded = new List<string>();
+        foreach (var argument in arguments)
         {
-            configuration.ResponseFileTokenReplacer = null;
+            if (argument is not ['@', .. var file] || !File.Exists(file) || expanded.Contains("--"))
+            {
+                expanded.Add(argument);
+                continue;
+            }
+
+            if (depth == ResponseFileDepthMax)
+            {
+                throw new InputException($"{argument}: response files are nested too deeply; remove the cycle");
+            }
+
+            var words = BoundedInput.ReadLines(file).Select(line => line.Trim()).Where(line => !line.StartsWith('#'))
+                .SelectMany(CommandLineParser.SplitCommandLine);
+            expanded.AddRange(ExpandResponseFiles(words, depth + 1));
         }
 
-        return command.Parse(arguments, configuration);
+        return expanded;
     }
 }

@@ -25,6 +25,10 @@ internal sealed class ClusterOptions
         HelpName = "NS",
     };
 
+    // The reference describes it once, and the error of a timeout names it.
+    private readonly DurationOption _requestTimeout =
+        new("--request-timeout", "Time limit for a response's headers") { AcceptsSeconds = true, Hidden = true };
+
     /// <summary>Adds the options to a command.</summary>
     public static ClusterOptions AddTo(Command command, bool hasNamespace = true)
     {
@@ -32,6 +36,7 @@ internal sealed class ClusterOptions
         if (hasNamespace) command.Add(options._namespace);
         command.Add(options._kubeconfig);
         command.Add(options._context);
+        command.Add(options._requestTimeout);
         return options;
     }
 
@@ -39,10 +44,13 @@ internal sealed class ClusterOptions
     /// <exception cref="KubeConfigException">The kubeconfig is missing or unusable.</exception>
     public Cluster Connect(ParseResult parsed, Terminal terminal)
     {
+        // Zero disables it, as in kubectl. A timer cannot run for months.
+        var timeout = _requestTimeout.Find(parsed);
+        if (timeout is { Ticks: 0 } or { TotalDays: > 30 }) timeout = Timeout.InfiniteTimeSpan;
         var file = KubeConfig.Load(parsed.GetValue(_kubeconfig));
         var cache = new ServerCache(file.Resolve(parsed.GetValue(_context)));
         var cluster = new Cluster(cache.Apply() with { UserAgent = $"controlplane/{Product.Version}" },
-            parsed.GetValue(_namespace), terminal, file.ContextOf);
+            parsed.GetValue(_namespace), terminal, file.ContextOf, timeout);
         cluster.TrackServers(cache);
         return cluster;
     }

@@ -19,12 +19,13 @@ internal sealed class HelpWithExamples(HelpAction standard) : SynchronousCommand
     public override int Invoke(ParseResult parseResult)
     {
         var output = parseResult.InvocationConfiguration.Output;
+        standard.MaxWidth = HelpLayout.Width;
         if (parseResult.CommandResult.Command is GroupedRootCommand root) root.PrintHelp(output);
         else standard.Invoke(parseResult);
         if (parseResult.CommandResult.Command is CommandWithExamples { Examples.Length: > 0 } command)
         {
             output.WriteLine("Examples:");
-            foreach (var line in command.Examples.Split('\n')) output.WriteLine(line.Length == 0 ? "" : $"  {line}");
+            foreach (var line in HelpLayout.Examples(command.Examples)) output.WriteLine(line);
             output.WriteLine();
         }
 

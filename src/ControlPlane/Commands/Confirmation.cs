@@ -16,9 +16,7 @@ internal sealed class Confirmation(Terminal terminal)
     {
         if (!terminal.CanPrompt || parsed.GetValue(Option)) return;
         terminal.Error.Write($"This deletes {loss}. Continue? [y/N] ");
-
-        // A read of the console ignores cancellation.
-        var answer = await Task.Run(terminal.In.ReadLine, stop).WaitAsync(stop);
+        var answer = await BoundedInput.ReadLineAsync(terminal.In, stop);
         if (answer?.Trim().ToLowerInvariant() is "y" or "yes") return;
         throw new UserException("canceled; nothing was changed. To skip the question, add --yes");
     }

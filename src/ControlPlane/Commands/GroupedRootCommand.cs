@@ -8,7 +8,7 @@ internal sealed record CommandGroup(string Title, Command[] Commands)
     public IEnumerable<Command> Visible => Commands.Where(command => !command.Hidden);
 }
 
-/// <summary>A root command whose help lists the commands by task, with one line each.</summary>
+/// <summary>A root command whose help lists the commands by task, with a summary each.</summary>
 internal sealed class GroupedRootCommand : RootCommand
 {
     public GroupedRootCommand(string description, CommandGroup[] groups) : base(description)
@@ -28,7 +28,8 @@ internal sealed class GroupedRootCommand : RootCommand
             output.WriteLine($"\n{group.Title}:");
             foreach (var command in group.Visible)
             {
-                output.WriteLine($"  {command.Name.PadRight(width)}  {SummaryOf(command)}");
+                var label = $"  {command.Name.PadRight(width)}  ";
+                foreach (var line in HelpLayout.Paragraph(label, SummaryOf(command))) output.WriteLine(line);
             }
         }
 

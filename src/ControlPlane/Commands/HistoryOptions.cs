@@ -1,22 +1,22 @@
 using System.CommandLine;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Rules;
+using ControlPlane.Cli;
+using ControlPlane.Cli.Follow;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Commands;
 
-/// <summary>The flags with which <c>logs</c> and <c>app logs</c> select lines.</summary>
+/// <summary>The flags with which <c>logs</c> and <c>app logs</c> select and format lines.</summary>
 internal sealed class HistoryOptions
 {
-    private readonly Option<string?> _since = new("--since")
+    private readonly Option<string?> _since = new("--since", "--since-time")
     {
-        Description = "Show only lines after a time, such as 5m or 2d ago, or 2026-01-02T15:04:05Z",
+        Description = "Show only lines after an age or a time, such as 5m, 2d or 2026-01-02T15:04Z",
         HelpName = "TIME",
     };
 
     private readonly Option<string?> _until =
-        new("--until") { Description = "Show only lines before a time", HelpName = "TIME" };
+        new("--until") { Description = "Show only lines before an age or a time", HelpName = "TIME" };
 
     private readonly Option<string?> _grep =
         new("--grep") { Description = "Show only lines that contain a string, in any case", HelpName = "STRING" };
@@ -24,12 +24,15 @@ internal sealed class HistoryOptions
     private readonly Option<bool> _timestamps =
         new("--timestamps") { Description = "Prefix each line with a timestamp" };
 
+    private readonly JsonOutput _json;
+
     public HistoryOptions(Command command)
     {
         foreach (var option in (Option[])[_since, _until, _grep, _timestamps]) command.Add(option);
+        _json = JsonOutput.AddTo(command);
     }
 
-    public bool HasTimestamps(ParseResult parsed) => parsed.GetValue(_timestamps);
+    public LogFormat FormatOf(ParseResult parsed) => new(parsed.GetValue(_timestamps), _json.IsWanted(parsed));
 
     /// <summary>Returns a query without a namespace.</summary>
     /// <exception cref="InputException">A time is invalid.</exception>
@@ -49,9 +52,6 @@ internal sealed class HistoryOptions
     private static DateTimeOffset? TimeOf(ParseResult parsed, Option<string?> option, DateTimeOffset now)
     {
         if (parsed.GetValue(option) is not { } text) return null;
-        if (Durations.TryParse(text, out var age)) return now - age;
-        if (Timestamps.TryParse(text, out var time)) return time;
-        throw new InputException(
-            $"{option.Name}: \"{text}\" is {Durations.Invalid}, or a time such as 2026-01-02T15:04:05Z");
+        return TimeArgument.Parse(option.Name, text, now);
     }
 }

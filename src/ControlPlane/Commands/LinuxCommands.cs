@@ -9,7 +9,7 @@ internal static class LinuxCommands
 {
     private static readonly string[] Names =
     [
-        "dev", "setup", "init", "server", "agent", "ingress-proxy", "install", "uninstall", "image load",
+        "tour", "dev", "setup", "init", "server", "agent", "ingress-proxy", "install", "uninstall", "image load",
         "image list", "image prune", "backup restore", "snapshot restore", "member force-new-cluster",
     ];
 

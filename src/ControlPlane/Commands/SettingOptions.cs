@@ -79,7 +79,7 @@ internal static class SettingOptions
         JsonNode? document;
         try
         {
-            var bytes = File.ReadAllBytes(Path.Combine(directory, file));
+            var bytes = BoundedInput.ReadBytes(Path.Combine(directory, file));
             document = YamlDocuments.Read(bytes, file).FirstOrDefault()?.Root;
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ManifestException)

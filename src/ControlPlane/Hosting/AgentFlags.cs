@@ -65,6 +65,10 @@ internal static class AgentFlags
         "Total size of those logs. A namespace gets at most a quarter (default: 5% of the disk, at most 2Gi).",
         min: "1Mi");
 
+    public static readonly Setting<long> JobResultsSize = Table.Bytes(
+        "job-results-size",
+        "Size of one namespace's job results from which its new tasks wait (default: 5% of the disk).", min: "1Mi");
+
     public static readonly Setting<ImmutableDictionary<string, string>> Labels = Table.Add(
         "node-labels", "NAME=VALUE,…", "Labels of the node, such as topology.kubernetes.io/zone=a.",
         NodeFlagParser.ParseLabels);

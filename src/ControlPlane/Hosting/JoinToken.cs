@@ -50,6 +50,7 @@ internal sealed record JoinToken(string Fingerprint, string Secret)
         using var handler = HttpHandlers.Create(ClientTls.AcceptingAnyServer(), HttpHandlers.ProxyFor(config.Servers));
         handler.ConnectTimeout = FetchTimeout;
         using var http = new HttpClient(handler) { Timeout = FetchTimeout };
+        http.MaxResponseContentBufferSize = BoundedInput.ConfigBytesMax;
         var problems = new List<string>();
         var hasResponse = false;
         foreach (var server in config.Servers)

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using ControlPlane.Cli;
 using ControlPlane.Platform;
 
@@ -14,6 +15,11 @@ internal static class DotNetSdk
     /// <returns>Its standard output.</returns>
     /// <exception cref="UserException">The command failed, or no SDK is installed.</exception>
     public static Task<string> RunAsync(
-        string failure, IEnumerable<string> arguments, CancellationToken cancellationToken) =>
-        LocalProgram.RunAsync(new("dotnet", arguments), failure, Missing, cancellationToken);
+        string failure, IEnumerable<string> arguments, CancellationToken cancellationToken,
+        IEnumerable<KeyValuePair<string, string>>? variables = null)
+    {
+        var start = new ProcessStartInfo("dotnet", arguments);
+        foreach (var (name, value) in variables ?? []) start.Environment[name] = value;
+        return LocalProgram.RunAsync(start, failure, Missing, cancellationToken);
+    }
 }

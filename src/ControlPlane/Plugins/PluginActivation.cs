@@ -6,9 +6,17 @@ using ControlPlane.PluginHosting;
 namespace ControlPlane.Plugins;
 
 /// <summary>Replaces a plug-in's revision for <c>add</c> and <c>rollback</c>, and protects its objects.</summary>
-internal sealed class PluginActivation(Cluster cluster, Terminal terminal, string name)
+/// <param name="waits">Whether the revision starts on trial.</param>
+internal sealed class PluginActivation(Cluster cluster, Terminal terminal, string name, bool waits)
 {
     private readonly PluginSchemas _schemas = new(cluster.Client, name);
+    private PluginArchive? _trial;
+
+    public static Option<bool> WaitOption() => new("--wait")
+    {
+        Description = "Wait until it runs, and restore the working revision if it exits first (default)",
+        DefaultValueFactory = _ => true,
+    };
 
     public static Option<bool> ForceOption() =>
         new("--force") { Description = "Go on even if stored objects would lose a field or become unreadable" };
@@ -32,7 +40,9 @@ internal sealed class PluginActivation(Cluster cluster, Terminal terminal, strin
         var head = await PluginArchive.FindHeadAsync(cluster.Client, name, cancellationToken);
         var isRunning = head is not null && PluginState.Of(head) is { State: "Running" };
         var installed = isRunning ? await _schemas.ReadAsync(cancellationToken) : null;
-        var activated = await PluginArchive.ActivateAsync(cluster.Client, name, revision, cancellationToken, installed);
+        var activated = await PluginArchive.ActivateAsync(
+            cluster.Client, name, revision, cancellationToken, installed, isTrial: waits);
+        if (waits) _trial = TrialOf(head is null ? null : PluginArchive.Of(head), activated);
         if (activated is not null
             && await PluginLookup.FindAsync(cluster, name, cancellationToken) is { } archive
             && await PluginObjects.KeptChildrenAsync(cluster, archive, droppedKindsOnly: true, cancellationToken)
@@ -44,10 +54,22 @@ internal sealed class PluginActivation(Cluster cluster, Terminal terminal, strin
         return activated;
     }
 
+    /// <summary>Waits until the activated revision runs, if it is on trial.</summary>
+    /// <exception cref="UserException">It exited first.</exception>
+    public Task WaitAsync(CancellationToken cancellationToken) => _trial is null ? Task.CompletedTask
+        : new PluginStartWaiter(cluster, terminal, name).WaitAsync(_trial, cancellationToken);
+
     /// <summary>Prints a warning about objects, one per line.</summary>
     public static void Warn(Terminal terminal, string heading, List<string> objects)
     {
         terminal.Error.WriteLine($"warning: {heading}");
         foreach (var line in PluginObjects.Abridge(objects)) terminal.Error.WriteLine($"  {line}");
+    }
+
+    // Derived rather than read, because the leader may already have ended the trial.
+    private PluginArchive? TrialOf(PluginArchive? before, PluginRevision? activated)
+    {
+        if (activated is null) return before?.FallbackNumber is null ? null : before;
+        return new(name, [activated, .. before?.Revisions ?? []]) { FallbackNumber = before?.WorkingNumber ?? 0 };
     }
 }

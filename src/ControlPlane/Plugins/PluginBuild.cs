@@ -40,9 +40,11 @@ internal sealed partial record PluginBuild(string Source, string Name)
     }
 
     /// <summary>Publishes the plug-in and its dependencies, except .NET itself, to a directory.</summary>
+    /// <param name="variables">Its environment, which its code may read before it declares anything.</param>
     /// <returns>What the plug-in declares. To get that, it is run once, without a cluster.</returns>
     /// <exception cref="UserException">The build failed. The message includes the compiler's output.</exception>
-    public async Task<PluginDeclaration> RunAsync(string directory, CancellationToken cancellationToken)
+    public async Task<PluginDeclaration> RunAsync(
+        string directory, IReadOnlyDictionary<string, string> variables, CancellationToken cancellationToken)
     {
         await PluginPackage.UnpackAsync(cancellationToken);
         await DotNetSdk.RunAsync(
@@ -54,7 +56,7 @@ internal sealed partial record PluginBuild(string Source, string Name)
         var program = programs is [var only] ? only : programs.Find(path => path == own)
             ?? throw new UserException($"{Source} is not a program; set <OutputType>Exe</OutputType> and call"
                 + " Plugin.RunAsync(args)");
-        var declaration = await ReadDeclarationAsync($"{program}.dll", cancellationToken);
+        var declaration = await ReadDeclarationAsync($"{program}.dll", variables, cancellationToken);
 
         // The apphost is platform-specific and not needed, because servers load NAME.dll directly.
         File.Delete(program);
@@ -73,7 +75,8 @@ internal sealed partial record PluginBuild(string Source, string Name)
         return declaration;
     }
 
-    private async Task<PluginDeclaration> ReadDeclarationAsync(string assembly, CancellationToken cancellationToken)
+    private async Task<PluginDeclaration> ReadDeclarationAsync(
+        string assembly, IReadOnlyDictionary<string, string> variables, CancellationToken cancellationToken)
     {
         const string Remedy = "it must start with: return await Plugin.RunAsync(args);";
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -81,7 +84,7 @@ internal sealed partial record PluginBuild(string Source, string Name)
         try
         {
             var output = await DotNetSdk.RunAsync(
-                $"{Source} builds, but is not a valid plug-in", [assembly, "--declaration"], timeout.Token);
+                $"{Source} builds, but is not a valid plug-in", [assembly, "--declaration"], timeout.Token, variables);
             var line = output.Split('\n')
                 .LastOrDefault(line => line.StartsWith(PluginProtocol.DeclarationMark, StringComparison.Ordinal));
             return EmbeddedJson.Read(line?[PluginProtocol.DeclarationMark.Length..]) is JsonObject document

@@ -18,7 +18,7 @@ internal static class PluginCommand
         new("plugin", "Write custom controllers in C# and run them on the servers.")
         {
             New(terminal), Add(terminal), List(terminal), Describe(terminal), PluginLogsCommand.Create(terminal),
-            Rollback(terminal), Remove(terminal), PluginRunCommand.Create(),
+            Rollback(terminal), Remove(terminal), Unpack(terminal), PluginRunCommand.Create(),
         };
 
     private static CommandWithExamples New(Terminal terminal)
@@ -107,6 +107,20 @@ internal static class PluginCommand
             """);
     }
 
+    private static CommandWithExamples Unpack(Terminal terminal)
+    {
+        var command = new CommandWithExamples(
+            "unpack", "Install the package that plug-ins reference, as a fresh clone needs. Nothing is downloaded.",
+            "controlplane plugin unpack");
+        command.SetAction(async (_, cancellationToken) =>
+        {
+            await PluginPackage.UnpackAsync(cancellationToken);
+            terminal.Out.WriteLine($"{PluginPackage.Id} {PluginPackage.Version} is installed");
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
     private static CommandWithExamples Add(Terminal terminal)
     {
         var file = new Argument<string>("file")
@@ -122,11 +136,12 @@ internal static class PluginCommand
         var dryRun = new Option<bool>("--dry-run") { Description = "Build it and print its rights, but store nothing" };
         var heapLimit = HeapLimitOption();
         var force = PluginActivation.ForceOption();
+        var wait = PluginActivation.WaitOption();
         var command = new CommandWithExamples(
             "add", "Build a plug-in and run it on the leader, replacing any previous version.", """
             controlplane plugin add website.cs
             controlplane plugin add ./tickets --env TICKET_URL=https://tickets.example.com
-            """) { file, variables, heapLimit, dryRun, force };
+            """) { file, variables, heapLimit, dryRun, force, wait };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -139,11 +154,11 @@ internal static class PluginCommand
             try
             {
                 var declaration = await ProgressIndicator.ShowAsync(
-                    terminal, $"building {build.Source}", build.RunAsync(directory, cancellationToken));
+                    terminal, $"building {build.Source}", build.RunAsync(directory, environment, cancellationToken));
                 PluginDescription.PrintRights(terminal.Out, name, declaration);
                 if (cluster is null) return ExitCode.Success;
                 var earlier = (await PluginLookup.FindAsync(cluster, name, cancellationToken))?.Current;
-                var activation = new PluginActivation(cluster, terminal, name);
+                var activation = new PluginActivation(cluster, terminal, name, parsed.GetValue(wait));
                 await activation.CheckAsync(declaration, parsed.GetValue(force), cancellationToken);
                 var uploaded = await PluginArchive.UploadAsync(cluster.Client, name, directory, cancellationToken);
                 var revision = await activation.ActivateAsync(uploaded with
@@ -160,6 +175,8 @@ internal static class PluginCommand
                 {
                     terminal.Out.WriteLine($"the role view can read its kinds, through the ClusterRole {role}");
                 }
+
+                await activation.WaitAsync(cancellationToken);
             }
             finally
             {
@@ -221,6 +238,7 @@ internal static class PluginCommand
         var command = new CommandWithExamples(
             "describe", "Show a plug-in's state, errors, memory, kinds, rights and revisions.",
             "controlplane plugin describe website") { name };
+        var json = JsonOutput.AddTo(command);
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -228,7 +246,8 @@ internal static class PluginCommand
             var (archive, state) = await PluginLookup.GetAsync(cluster, parsed.GetValue(name)!, cancellationToken);
             var kept = await PluginObjects.KeptChildrenAsync(
                 cluster, archive, droppedKindsOnly: false, cancellationToken);
-            PluginDescription.Print(terminal.Out, archive, state, kept, TimeProvider.System.GetUtcNow());
+            if (json.IsWanted(parsed)) terminal.Out.WriteJson(PluginDescription.ToJson(archive, state, kept));
+            else PluginDescription.Print(terminal.Out, archive, state, kept, TimeProvider.System.GetUtcNow());
             return ExitCode.Success;
         });
         return command;
@@ -243,11 +262,12 @@ internal static class PluginCommand
             HelpName = "N",
         };
         var force = PluginActivation.ForceOption();
+        var wait = PluginActivation.WaitOption();
         var command = new CommandWithExamples(
             "rollback", "Run an earlier revision of a plug-in, with the rights and environment that it had.", """
             controlplane plugin rollback website
             controlplane plugin rollback website --to-revision 3
-            """) { name, to, force };
+            """) { name, to, force, wait };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -260,7 +280,7 @@ internal static class PluginCommand
                         + $" {string.Join(", ", stored.Select(revision => revision.Number))}")
                 : stored.ElementAtOrDefault(1) ?? throw new UserException(
                     $"{archive.Name} has no earlier revision; stop it with: controlplane plugin remove {archive.Name}");
-            var activation = new PluginActivation(cluster, terminal, archive.Name);
+            var activation = new PluginActivation(cluster, terminal, archive.Name, parsed.GetValue(wait));
             if (target.Version != archive.Current.Version)
             {
                 await activation.CheckAsync(target.Declaration, parsed.GetValue(force), cancellationToken);
@@ -270,6 +290,7 @@ internal static class PluginCommand
             PluginDescription.PrintRights(terminal.Out, archive.Name, target.Declaration);
             terminal.Out.WriteLine(activated is null ? $"{archive.Name} already runs revision {target.Number}"
                 : $"{archive.Name} rolled back to revision {target.Number}, which is now revision {activated.Number}");
+            await activation.WaitAsync(cancellationToken);
             return ExitCode.Success;
         });
         return command;
@@ -292,7 +313,11 @@ internal static class PluginCommand
 
             var rows = await PluginTable.ReadAsync(cluster.Client, revision: null, cancellationToken);
             string[] headers = [.. PluginTable.Columns.Select(column => column.ToUpperInvariant())];
-            if (rows.Count > 0) new TablePrinter(terminal.Out).Print([headers, .. rows]);
+
+            // `plugin describe` has the whole last error.
+            int? width = terminal.IsOutRedirected ? null : Math.Max(terminal.Width, HelpLayout.Width);
+            var table = new TablePrinter(terminal.Out) { LineLengthMax = width };
+            if (rows.Count > 0) table.Print([headers, .. rows]);
             else terminal.Out.WriteLine("no plug-ins; create one with: controlplane plugin new website");
             return ExitCode.Success;
         });

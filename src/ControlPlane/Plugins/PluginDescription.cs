@@ -1,8 +1,10 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 using ControlPlane.Cli;
+using ControlPlane.Commands;
 using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
 
@@ -11,6 +13,8 @@ namespace ControlPlane.Plugins;
 /// <summary>Prints a plug-in's details and rights.</summary>
 internal static class PluginDescription
 {
+    private static readonly string[] KindLists = ["Defines", "Reconciles", "Owns", "Watches", "Defaults", "Validates"];
+
     /// <param name="state">Null if no leader has started the current revision yet.</param>
     /// <param name="keptChildren">See <see cref="KeptChildren"/>.</param>
     public static void Print(
@@ -35,7 +39,7 @@ internal static class PluginDescription
         Field("Heap", $"{used} {limit}");
         Field("Caches", [.. state?.Caches ?? []]);
         Field("Kept children", PluginObjects.Abridge(keptChildren));
-        foreach (var list in (string[])["Defines", "Reconciles", "Owns", "Watches", "Defaults", "Validates"])
+        foreach (var list in KindLists)
         {
             Field(list, string.Join(", ", current.Declaration?.NamesIn(list.ToLowerInvariant()) ?? []));
         }
@@ -66,6 +70,52 @@ internal static class PluginDescription
                 heading = "";
             }
         }
+    }
+
+    /// <summary>Has the fields of <c>plugin list</c>, and the details. Null rights are an administrator's.</summary>
+    public static JsonObject ToJson(PluginArchive archive, PluginState? state, List<string> keptChildren)
+    {
+        var current = archive.Current;
+        var rights = current.Declaration?.RulesFor(archive.Name).Select(rule => new JsonObject
+        {
+            ["group"] = rule.Group,
+            ["resource"] = rule.Resource,
+            ["verbs"] = JsonOutput.ArrayOf(rule.Verbs),
+            ["names"] = JsonOutput.ArrayOf(rule.Names),
+        });
+        var revisions = archive.Revisions.Select(revision => new JsonObject
+        {
+            ["number"] = revision.Number,
+            ["build"] = revision.Version,
+            ["added"] = revision.Declaration is null ? null : revision.Added,
+        });
+        var document = new JsonObject
+        {
+            ["name"] = archive.Name,
+            ["revision"] = current.Number,
+            ["state"] = state?.State ?? "Starting",
+            ["since"] = state is null ? null : Timestamps.Format(state.Since),
+            ["failingSince"] = state?.FailingSince is { } since ? Timestamps.Format(since) : null,
+            ["user"] = state?.User,
+            ["starts"] = state?.Starts,
+            ["objects"] = state?.Objects,
+            ["errors"] = state?.Errors,
+            ["lastError"] = state?.LastError,
+            ["setAside"] = JsonOutput.ArrayOf(state?.SetAside ?? []),
+            ["heapBytes"] = state?.HeapBytes,
+            ["heapLimitBytes"] = current.HeapLimitBytes,
+            ["caches"] = JsonOutput.ArrayOf(state?.Caches ?? []),
+            ["keptChildren"] = JsonOutput.ArrayOf(keptChildren),
+            ["environment"] = JsonOutput.ArrayOf(current.VariableNames),
+            ["rights"] = rights is null ? null : new JsonArray([.. rights]),
+            ["revisions"] = new JsonArray([.. revisions]),
+        };
+        foreach (var list in KindLists.Select(name => name.ToLowerInvariant()))
+        {
+            document[list] = JsonOutput.ArrayOf(current.Declaration?.NamesIn(list) ?? []);
+        }
+
+        return document;
     }
 
     /// <param name="declaration">Null for a revision that an earlier release added.</param>

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Cli;
@@ -21,6 +22,7 @@ internal static class PluginLogsCommand
             controlplane plugin logs website
             controlplane plugin logs -f website --tail 20
             """) { name, follow, tail };
+        var json = JsonOutput.AddTo(command);
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -35,12 +37,12 @@ internal static class PluginLogsCommand
                 Secret.Resource, PluginLogSegment.QueryFor(archive.Name), cancellationToken);
             var segments = PluginLogSegment.In(found.Items);
             var lines = string.Concat(segments.Select(segment => segment.Text)).Split('\n')[..^1];
-            // Escaped, unlike a container's log: a plug-in's errors quote the objects of every namespace.
-            terminal.Out.WriteLines(lines.TakeLast(parsed.GetValue(tail) ?? lines.Length));
-            terminal.Out.Flush();
+            var isJson = json.IsWanted(parsed);
+            WriteLines(terminal, isJson, lines.TakeLast(parsed.GetValue(tail) ?? lines.Length));
             if (parsed.GetValue(follow))
             {
-                await FollowAsync(cluster.Client, archive.Name, segments.LastOrDefault(), terminal, cancellationToken);
+                await FollowAsync(
+                    cluster.Client, archive.Name, segments.LastOrDefault(), terminal, isJson, cancellationToken);
             }
             else if (lines.Length == 0)
             {
@@ -53,9 +55,21 @@ internal static class PluginLogsCommand
         return command;
     }
 
+    // Escaped, unlike a container's log: a plug-in's errors quote the objects of every namespace.
+    private static void WriteLines(Terminal terminal, bool isJson, IEnumerable<string> lines)
+    {
+        foreach (var line in lines)
+        {
+            if (isJson) terminal.Out.WriteJsonLine(new JsonObject { ["text"] = line });
+            else terminal.Out.WriteLine(line);
+        }
+
+        terminal.Out.Flush();
+    }
+
     // Follows across restarts and changes of leader, until the plug-in is removed.
     private static async Task FollowAsync(
-        IResourceClient client, string plugin, PluginLogSegment? printed, Terminal terminal,
+        IResourceClient client, string plugin, PluginLogSegment? printed, Terminal terminal, bool isJson,
         CancellationToken cancellationToken)
     {
         var query = PluginLogSegment.QueryFor(plugin);
@@ -79,8 +93,7 @@ internal static class PluginLogsCommand
         {
             var skipped = segment.Sequence == printed?.Sequence ? printed.Text.Length : 0;
             if (segment.Sequence < printed?.Sequence || segment.Text.Length <= skipped) return;
-            terminal.Out.WriteLines(segment.Text[skipped..].Split('\n')[..^1]);
-            terminal.Out.Flush();
+            WriteLines(terminal, isJson, segment.Text[skipped..].Split('\n')[..^1]);
             printed = segment;
         }
     }

@@ -33,6 +33,18 @@ internal static class PluginProject
         }
         """;
 
+    private static string UnpackTarget => $"""
+          <PropertyGroup>
+            <PluginCache>$(NUGET_PACKAGES)</PluginCache>
+            <PluginCache Condition="'$(PluginCache)' == ''">$(HOME)/.nuget/packages</PluginCache>
+          </PropertyGroup>
+          <!-- The package is inside the controlplane binary, so a fresh clone unpacks it before the restore. -->
+          <Target Name="UnpackPluginPackage" BeforeTargets="CollectPackageReferences"
+                  Condition="!Exists('$(PluginCache)/{PluginPackage.Id.ToLowerInvariant()}/{PluginPackage.Version}')">
+            <Exec Command="controlplane plugin unpack" ContinueOnError="true" />
+          </Target>
+        """;
+
     /// <summary>Returns the content of each file by its relative path.</summary>
     public static Dictionary<string, string> FilesFor(PluginTemplate template)
     {
@@ -50,7 +62,7 @@ internal static class PluginProject
                 """,
             ["global.json"] = """{ "test": { "runner": "Microsoft.Testing.Platform" } }""",
             [".gitignore"] = "bin/\nobj/",
-            [$"src/{name}.csproj"] = ProjectFile(),
+            [$"src/{name}.csproj"] = ProjectFile().Replace("</Project>", $"{UnpackTarget}\n</Project>"),
             ["src/Program.cs"] = EntryPoint,
             [$"src/{reconciler}.cs"] =
                 code[(code.IndexOf(EntryPoint, StringComparison.Ordinal) + EntryPoint.Length)..].Trim(),

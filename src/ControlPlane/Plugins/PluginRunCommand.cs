@@ -17,7 +17,7 @@ internal static class PluginRunCommand
         command.Hidden = true;
         if (RuntimeFeature.IsDynamicCodeSupported)
         {
-            command.SetAction(parsed => PluginLoadContext.Run(parsed.GetValue(file)!, parsed.GetValue(arguments)!));
+            command.SetAction(parsed => RunOnOwnThread(parsed.GetValue(file)!, parsed.GetValue(arguments)!));
         }
         else
         {
@@ -26,6 +26,16 @@ internal static class PluginRunCommand
         }
 
         return command;
+    }
+
+    // A crash then reads as under the loader, and the command line's handler does not report it as our own bug.
+    private static int RunOnOwnThread(string file, string[] arguments)
+    {
+        var exitCode = 0;
+        var thread = new Thread(() => exitCode = PluginLoadContext.Run(file, arguments));
+        thread.Start();
+        thread.Join();
+        return exitCode;
     }
 
     // A native server starts the loader itself. A managed one gets here after an upgrade has replaced its file.

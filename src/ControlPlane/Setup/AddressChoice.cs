@@ -1,6 +1,5 @@
-using System.Net;
+using ControlPlane.Api.Rules;
 using ControlPlane.Cli;
-using ControlPlane.Client;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Setup;
@@ -8,13 +7,7 @@ namespace ControlPlane.Setup;
 /// <summary>Chooses among the addresses of a host that is not set up yet.</summary>
 internal sealed class AddressChoice(IReadOnlyList<(string Link, string Address)> addresses, Terminal terminal)
 {
-    // RFC 1918, RFC 6598 (which VPNs use) and loopback.
-    private static readonly IPNetwork[] PrivateRanges = Array.ConvertAll(
-        ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "127.0.0.0/8"],
-        range => ApiAddresses.Range(range)!.Value);
-
-    public static bool IsPublic(string address) =>
-        ApiAddresses.Address(address) is { } parsed && !PrivateRanges.Any(range => range.Contains(parsed));
+    public static bool IsPublic(string address) => PrivateRanges.IsPublic(address);
 
     /// <summary>Returns the public address of a host whose inside address is private, or null.</summary>
     public string? OutsideOf(string inside) =>
@@ -43,7 +36,7 @@ internal sealed class AddressChoice(IReadOnlyList<(string Link, string Address)>
         terminal.Error.Write($"At which do the cluster's other hosts reach it? [{suggested}] ");
 
         // A read of the console ignores cancellation.
-        var typed = (await Task.Run(terminal.In.ReadLine, stop).WaitAsync(stop))?.Trim();
+        var typed = (await BoundedInput.ReadLineAsync(terminal.In, stop))?.Trim();
         var chosen = typed == "" ? suggested : typed;
         if (chosen is not null && addresses.Any(one => one.Address == chosen)) return (chosen, "you chose it");
         throw new UserException($"\"{typed}\" is none of these addresses; nothing was changed. Set --node-ip");

@@ -53,8 +53,8 @@ internal sealed class NetworkSteps(SetupState host, Cluster cluster, Terminal te
 
         if (wanted is null && host is { Join: null, Agent: null } && AddressChoice.IsPublic(host.Address))
         {
-            var switches = await cluster.Client.FindAsync<ConfigMap>(ClusterFeature.Key, stop);
-            wanted = switches?.Data?.GetValueOrDefault(PodEncryption.Setting) ?? PodEncryption.WireGuard;
+            var stored = await cluster.Client.GetSettingsAsync(stop);
+            wanted = stored.PodEncryptionMode ?? PodEncryption.WireGuard;
         }
 
         if (wanted is null) return;

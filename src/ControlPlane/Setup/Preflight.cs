@@ -86,8 +86,8 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
 
     private async Task CheckEncryptionAsync(Cluster cluster, CancellationToken stop)
     {
-        var switches = await cluster.Client.FindAsync<ConfigMap>(ClusterFeature.Key, stop);
-        var isEncrypted = PodEncryption.IsEnabledIn(switches?.Data);
+        var stored = await cluster.Client.GetSettingsAsync(stop);
+        var isEncrypted = stored.EncryptsPodTraffic;
         if (isEncrypted && HostAddresses.FindEncryptionObstacle() is { } obstacle)
         {
             // The first host needs no tunnel until another joins.

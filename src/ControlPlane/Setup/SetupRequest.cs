@@ -38,8 +38,8 @@ internal sealed record SetupRequest(
             var text = TokenFile switch
             {
                 null => AgentFlags.Token.FromEnvironment,
-                "-" => await Task.Run(terminal.In.ReadLine, stop).WaitAsync(stop) ?? "",
-                _ => await File.ReadAllTextAsync(TokenFile, stop),
+                "-" => await BoundedInput.ReadLineAsync(terminal.In, stop) ?? "",
+                _ => await Task.Run(() => BoundedInput.ReadText(TokenFile), stop).WaitAsync(stop),
             };
             return text is null ? null : JoinToken.Parse(text.Trim());
         }

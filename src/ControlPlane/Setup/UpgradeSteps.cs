@@ -68,7 +68,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
     {
         foreach (var url in await PublishedServers.ReadAsync(cluster.Connection, stop))
         {
-            using var api = new ApiConnection(cluster.Connection.Config with { Servers = [url] });
+            using var api = new ApiConnection(cluster.Connection.Config with { Servers = [url] }) { Guard = new() };
             try
             {
                 var version = JsonNode.Parse(await api.FetchAsync(HttpMethod.Get, "/version", cancellationToken: stop));

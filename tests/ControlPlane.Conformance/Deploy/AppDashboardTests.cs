@@ -85,7 +85,7 @@ public sealed class AppDashboardTests(ITestOutputHelper output) : IAsyncDisposab
 
     private static Task InvestigateAsync(Browser browser, string link) => browser.DoAsync(
         $"open {link}", "see shop v2", @"match #lines | cannot read <img class=.*at checkout \(/app/cart.js",
-        @"match [data-chart=Errors] b | ^[1-9]\d+$", "find [data-chart=Errors] line.release",
+        @"match [data-chart=Errors] b | ^[1-9]\d+$", "find [data-chart=Errors] [data-plot*=release] canvas",
         "match #failures | Set BROKEN.*failed.*dana.*exited with code 3", "audit app",
 
         // The same on a phone, by a search of the whole week.
@@ -111,6 +111,7 @@ public sealed class AppDashboardTests(ITestOutputHelper output) : IAsyncDisposab
             await _shop.VisitAsync("/index.html?token=hunter2");
             return await _shop.RunAsync("app logs -a shop --grep index.html");
         }, log => log.Contains("/index.html status=200"), DevShop.Timeout);
-        await browser.DoAsync("open /apps/default/shop", "match [data-chart=Memory] b | [1-9]");
+        await browser.DoAsync("open /apps/default/shop", "match [data-chart=Memory] b | [1-9]",
+            "find [data-chart='Memory of web'] canvas");
     }
 }

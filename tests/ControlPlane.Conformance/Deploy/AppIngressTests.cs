@@ -1,6 +1,9 @@
 using System.Diagnostics;
 using System.Formats.Tar;
 using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
 using System.Text;
 using System.Text.RegularExpressions;
 using ControlPlane.Conformance.Machines;
@@ -82,10 +85,12 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         await RunAsync("app promote -a shop -n staging --to default --host live.test", 0, _pool.KubeConfig);
         await UntilAsync("200 page", host: "live.test");
 
-        // The CA's challenges pass all four rules.
+        // The CA's challenges pass all four rules, and a TCP balancer.
         await admin.OkAsync("annotate", "-n=staging", "ingress/shop", "controlplane.dev/https-redirect=false");
-        var proxy = new IPEndPoint(IPAddress.Parse(_pool.AddressOf(1)), 443);
-        await using var ca = await Pebble.StartAsync(_pool.Scratch, new(proxy.Address, 80));
+        await using var balancer = await StartBalancerAsync(admin);
+        await balancer.WhenHealthyAsync();
+        var proxy = balancer.Https;
+        await using var ca = await Pebble.StartAsync(_pool.Scratch, balancer.Http);
         using var cluster = new JsonCluster(_pool.KubeConfig);
         await ca.ConfigureAsync(cluster);
         await Eventually.BecomesAsync(() => ca.SerialAsync(proxy, "www.shop.test"), now => now is not null, Timeout);
@@ -103,6 +108,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         }
 
         await UntilAsync("200 page");
+        await CheckAllowlistBehindAsync(balancer, ca);
         var annotated = await admin.RunAsync(
             "annotate", "-n=staging", "ingress/shop", "konghq.com/plugins=key", "konghq.com/strip-path=true");
         Assert.Matches(@"(?s)plugins\]: all requests get 403.*strip-path\]: has no effect", annotated.Error);
@@ -112,6 +118,70 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         await admin.OkAsync("patch", "ingress/shop", "-p", "spec: {tls: [{hosts: [live.test], secretName: own}]}");
         Assert.Contains("new.test has no certificate",
             await RunAsync("deploy shop --host new.test", kubeconfig: _pool.KubeConfig));
+    }
+
+    // The balancer gets an address of its own, so that the test's direct connections are a stranger's. It is also a
+    // trusted proxy, which must have no effect.
+    private async Task<TcpBalancer> StartBalancerAsync(Kubectl admin)
+    {
+        var source = _pool.AddressOf(253);
+        var added = await BinaryProcess.RunAsync("sh", _pool.Scratch.DirectoryPath, null,
+            ["-ec", $"set -- $(ip -o address show to {_pool.AddressOf(254)}); ip address add {source}/24 dev $2"]);
+        Assert.True(added.ExitCode == 0, $"{added}");
+        await admin.OkAsync("annotate", "ingressclass/controlplane",
+            $"controlplane.dev/proxy-protocol-from={source}/32", $"controlplane.dev/trusted-proxies={source}/32");
+        return new(_pool.Scratch, _pool.AddressOf(1), source);
+    }
+
+    private async Task CheckAllowlistBehindAsync(TcpBalancer balancer, Pebble ca)
+    {
+        const string Visitor = "127.0.0.2", Stranger = "127.0.0.3";
+        const string ForgedLine = $"PROXY TCP4 {Visitor} 127.0.0.1 1234 80\r\n";
+        await RunAsync($"app allowlist set -a shop {Visitor}");
+        await UntilAsync("403");
+        await Eventually.BecomesAsync(() => ca.SerialAsync(balancer.Https, "shop.test"), now => now != null, Timeout);
+        foreach (var isTls in (bool[])[false, true])
+        {
+            var front = isTls ? balancer.Https : balancer.Http;
+            var node = new IPEndPoint(IPAddress.Parse(_pool.AddressOf(1)), isTls ? 443 : 80);
+            Assert.Equal("200", await StatusAsync(Visitor, front, isTls));
+            foreach (var (from, to) in new[] { (Stranger, front), (_pool.AddressOf(254), node) })
+            {
+                Assert.Equal("403", await StatusAsync(from, to, isTls));
+                Assert.Equal(isTls ? "no handshake" : "400", await StatusAsync(from, to, isTls, ForgedLine));
+            }
+        }
+
+        await RunAsync("app allowlist off -a shop");
+        await UntilAsync("200 page");
+        Assert.Contains("Deployed: ", await RunAsync("app config set -a shop BALANCED=1"));
+
+        // Every request claims to be forwarded for the visitor.
+        async Task<string> StatusAsync(string from, IPEndPoint to, bool isTls, string preamble = "")
+        {
+            using var client = new TcpClient(new IPEndPoint(IPAddress.Parse(from), 0));
+            await client.ConnectAsync(to, Stop);
+            if (isTls) await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(preamble), Stop);
+            await using Stream stream = isTls ? new SslStream(client.GetStream()) : client.GetStream();
+            var trust = new SslClientAuthenticationOptions
+            {
+                TargetHost = "shop.test",
+                CertificateChainPolicy = ca.Trust,
+            };
+            try
+            {
+                if (stream is SslStream tls) await tls.AuthenticateAsClientAsync(trust, Stop);
+            }
+            catch (Exception rejected) when (rejected is IOException or AuthenticationException)
+            {
+                return "no handshake";
+            }
+
+            var head = $"GET / HTTP/1.1\r\nHost: shop.test\r\nX-Forwarded-For: {Visitor}\r\nX-Real-IP: {Visitor}\r\n";
+            await stream.WriteAsync(Encoding.ASCII.GetBytes($"{(isTls ? "" : preamble)}{head}\r\n"), Stop);
+            using var response = new StreamReader(stream);
+            return (await response.ReadLineAsync(Stop))!.Split(' ')[1];
+        }
     }
 
     private async Task<Kubectl> DeployAsync(string webSettings)

@@ -7,30 +7,48 @@ namespace ControlPlane.Conformance.Deploy;
 /// <summary>Stand-ins for Docker Hub's <c>postgres</c> and <c>redis</c>, from Debian's packages.</summary>
 internal static class DatabaseImages
 {
-    private const string PostgresRoot = "/usr/lib/postgresql";
+    private const string PostgresRoot = "/usr/lib/postgresql", CodePointLocale = "/usr/lib/locale/C.utf8";
 
     /// <returns>The major versions, which are also the tags.</returns>
-    public static (int Postgres, int Redis) AddTo(FakeRegistry registry)
+    /// <param name="english">The directory of the locale that the image calls <c>en_US.UTF-8</c>.</param>
+    /// <param name="suffix">Ends the tag of PostgreSQL.</param>
+    public static (int Postgres, int Redis) AddTo(
+        FakeRegistry registry, string english = CodePointLocale, string suffix = "")
+    {
+        var (postgres, image) = BuildPostgres(english);
+        registry.Add($"library/postgres:{postgres}{suffix}", image);
+
+        Assert.SkipWhen(TestImage.FindBinary("redis-server") is null, "redis-server is not installed");
+        var redis = RedisVersion();
+        var server = TestImage.Binaries("redis-server", "redis-cli", "redis-check-rdb", "redis-check-aof");
+        registry.Add($"library/redis:{redis}", TestImage.Of([], [.. ShellLayers(), server]));
+        return (postgres, redis);
+    }
+
+    /// <summary>The programs are in <c>/usr/lib/postgresql/VERSION/bin</c>.</summary>
+    public static (int Version, TestImage Image) BuildPostgres(string english = CodePointLocale)
     {
         var home = !Directory.Exists(PostgresRoot) ? null
             : Directory.GetDirectories(PostgresRoot).Where(path => File.Exists($"{path}/bin/initdb")).Max();
         Assert.SkipWhen(home is null, "postgresql is not installed");
-        Assert.SkipWhen(TestImage.FindBinary("redis-server") is null, "redis-server is not installed");
         var shell = ShellLayers();
 
-        string[] programs = ["postgres", "initdb", "psql", "pg_isready", "pg_basebackup", "pg_dump", "pg_restore"];
+        string[] programs =
+        [
+            "postgres", "initdb", "psql", "pg_isready", "pg_basebackup", "pg_dump", "pg_dumpall", "pg_restore",
+            "pg_waldump",
+        ];
         var files = Tree($"{home}/lib/plpgsql.so", $"{home}/lib/dict_snowball.so", home.Replace("/lib/", "/share/"),
             $"{home}/lib/citext.so", $"{home}/lib/pg_stat_statements.so", "/usr/share/zoneinfo/Europe/Paris",
-            "/usr/share/zoneinfo/UTC", "/usr/lib/locale/C.utf8");
+            "/usr/share/zoneinfo/UTC", CodePointLocale, $"{home}/lib/amcheck.so");
         var binaries = TestImage.Binaries([.. programs.Select(name => $"{home}/bin/{name}")]);
-        var postgres = int.Parse(Path.GetFileName(home));
-        registry.Add($"library/postgres:{postgres}", TestImage.Of([], [.. shell, binaries, files]));
-
-        var redis = RedisVersion();
-        var server = TestImage.Binaries("redis-server", "redis-cli", "redis-check-rdb", "redis-check-aof");
-        registry.Add($"library/redis:{redis}", TestImage.Of([], [.. shell, server]));
-        return (postgres, redis);
+        var locale = LocaleLayer("en_US.utf8", english);
+        return (int.Parse(Path.GetFileName(home)), TestImage.Of([], [.. shell, binaries, files, locale]));
     }
+
+    /// <summary>Returns a layer that has the compiled locale of a directory under a name.</summary>
+    public static byte[] LocaleLayer(string name, string directory) =>
+        Tree(file => file.Replace(directory, $"/usr/lib/locale/{name}"), directory);
 
     // The official images have dash, or busybox's shell. Debian's essential packages and Alpine both have these tools.
     private static byte[][] ShellLayers()
@@ -50,12 +68,14 @@ internal static class DatabaseImages
         return int.Parse(server.StandardOutput.ReadToEnd().Split("v=")[1].Split('.')[0]);
     }
 
-    private static byte[] Tree(params string[] paths) => TestImage.Layer(
+    private static byte[] Tree(params string[] paths) => Tree(file => file, paths);
+
+    private static byte[] Tree(Func<string, string> nameOf, params string[] paths) => TestImage.Layer(
     [
         .. paths.SelectMany(
                 path => File.Exists(path) ? [path] : Directory.GetFiles(path, "*", SearchOption.AllDirectories))
             .Where(file => !file.Contains("/man/"))
-            .Select(file => new PaxTarEntry(TarEntryType.RegularFile, file)
+            .Select(file => new PaxTarEntry(TarEntryType.RegularFile, nameOf(file))
             {
                 DataStream = new MemoryStream(File.ReadAllBytes(file)),
                 Mode = (UnixFileMode)0b111_101_101,

@@ -50,6 +50,10 @@ public sealed partial class DatabaseTests
         await Eventually.BecomesAsync(() => kubectl.OkAsync("get", "job/tonight", "-o", "jsonpath={.status.succeeded}"),
             succeeded => succeeded == "1", Timeout);
         Assert.Contains("| users: ada", await RunAsync("cd shop; controlplane app logs nightly"));
+        Assert.Contains("is suspended", await RunAsync("controlplane app scale nightly=0"));
+        Assert.Matches(@"nightly +suspended +\d", await RunAsync("controlplane app status"));
+        Assert.Contains("use 0 to suspend", await RunAsync("controlplane app scale nightly=2", 2));
+        Assert.Contains("runs at", await RunAsync("controlplane app scale nightly=1"));
         await done.CancelAsync();
         Assert.InRange(await load, 20, int.MaxValue);
 

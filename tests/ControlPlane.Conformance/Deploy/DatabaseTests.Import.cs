@@ -5,7 +5,8 @@ public sealed partial class DatabaseTests
     private const string Admin = "controlplane app db shell postgres -- -U controlplane -v ON_ERROR_STOP=1 -qAt";
 
     private const string HostedDatabase = """
-        create role u7; create role "Report ers"; create database src owner u7;
+        create role u7; create role "Report ers";
+        create database src owner u7 template template0 locale 'en_US.UTF-8';
         \c src
         create schema ext; grant usage on schema ext to public;
         create extension citext schema ext; create extension pg_stat_statements schema ext;
@@ -14,12 +15,19 @@ public sealed partial class DatabaseTests
         create event trigger validate on ddl_command_end execute function _heroku.validate();
         alter database src set search_path = public, ext; alter database src set timezone = 'Europe/Paris';
         alter role u7 in database src set statement_timeout = '77s';
+        create publication changes for all tables;
+        create function audit() returns event_trigger language plpgsql as 'begin end';
+        create event trigger audit on ddl_command_end execute function audit();
         set role u7;
+        create table names (name text primary key);
+        insert into names select chr(65 + n % 58) || n from generate_series(1, 2000) n;
+        create materialized view loader as select session_user::text;
         create table users (email ext.citext); insert into users values ('Ann@Example.test'), ('GRANT a TO b;');
         create table notes (tenant int); insert into notes values (1), (2);
         alter table notes enable row level security, force row level security;
         create policy own on notes to u7 using (tenant = 1);
         create policy report on notes for select to "Report ers" using (true);
+        create materialized view own_notes as table notes;
         grant select on notes to "Report ers";
         alter default privileges grant select on tables to "Report ers";
         """;
@@ -27,7 +35,7 @@ public sealed partial class DatabaseTests
     [SlowFact(budgetSeconds: 600)]
     public async Task An_import_is_faithful_and_can_be_undone()
     {
-        var (postgres, _) = await StartAsync();
+        var (postgres, _) = await StartAsync(machineCount: 1);
         await DeployAsync($"postgres: {{version: {postgres}, extensions: [citext], extra: [cache], scheme: postgres}}");
         const string InPod = "kubectl exec shop-postgres-0 --";
         var programs = $"{InPod} /usr/lib/postgresql/{postgres}/bin";
@@ -37,6 +45,8 @@ public sealed partial class DatabaseTests
         Assert.Equal("app_cache|off", await RunAsync(
             $"{programs}/psql '{local}' -Atc 'select current_database(), current_setting($$is_superuser$$)'"));
 
+        Assert.Equal("C|É|t", await SqlAsync("select datcollate, upper($$é$$), $$É$$ ilike $$é$$ from pg_database "
+            + "where datname = $$app$$"));
         await SqlAsync("create table mine as select $$kept$$::citext");
         Write("../src.sql", HostedDatabase);
         var dump = $"{programs}/pg_dump -U controlplane src";
@@ -45,12 +55,14 @@ public sealed partial class DatabaseTests
             + $"{Admin} -c 'drop database src' -c 'drop role u7, \"Report ers\"'");
         const string Access = "create table later (); select (select count(*) from users), (select count(*) from "
             + "notes), has_table_privilege($$Report ers$$, $$notes$$, $$select$$), "
-            + "has_table_privilege($$Report ers$$, $$later$$, $$select$$)";
+            + "has_table_privilege($$Report ers$$, $$later$$, $$select$$), (table loader), (table own_notes), "
+            + "(select evtname from pg_event_trigger), (select pubname from pg_publication)";
+        const string Faithful = "2|1|t|t|app|1|audit|changes";
 
         var printed = await RunAsync("controlplane app db import postgres ../src.dump");
         Assert.Matches("(?s)dropped the schema _heroku.*cannot log in: \"Report ers\"", printed);
         Assert.DoesNotContain("dropped:", printed);
-        Assert.Equal("2|1|t|t", await SqlAsync(Access));
+        Assert.Equal(Faithful, await SqlAsync(Access));
         Assert.Equal("1|Europe/Paris|77s", await SqlAsync("select count(*), current_setting($$timezone$$), "
             + "current_setting($$statement_timeout$$) from users where email = $$ann@example.test$$"));
         await RunAsync("controlplane app db export postgres ../own.dump");
@@ -58,11 +70,14 @@ public sealed partial class DatabaseTests
         Assert.Equal("kept", await SqlAsync("table mine"));
 
         Assert.Contains("an SQL dump lacks", await RunAsync("controlplane app db import postgres ../src.sql"));
-        Assert.Equal("2|1|t|t", await SqlAsync(Access));
+        Assert.Equal(Faithful, await SqlAsync(Access));
         await RunAsync("controlplane app db import postgres ../own.dump");
-        Assert.Equal("2|1|t|t", await SqlAsync($"drop table later; {Access}"));
+        Assert.Equal(Faithful, await SqlAsync($"drop table later; {Access}"));
         Assert.Matches(@"postgres +ready +[\d.]+ ?Mi?B? +10Gi +0 +<none>", await RunAsync("controlplane app status"));
         Assert.Contains("ready to accept connections", await RunAsync("controlplane app logs postgres"));
+        await CheckIndexesAsync();
+        await NoSuperuserRunsTheAppsCodeAsync();
+        await ChangeTheSortOrderAsync(postgres);
     }
 
     [SlowFact(budgetSeconds: 1200)]

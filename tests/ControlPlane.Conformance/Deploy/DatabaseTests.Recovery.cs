@@ -10,9 +10,10 @@ public sealed partial class DatabaseTests
     [SlowFact(budgetSeconds: 600)]
     public async Task Deleted_orders_come_back_and_other_tables_keep_their_newer_rows()
     {
-        await StartShopAsync();
+        await StartShopAsync(machineCount: 1);
         await DeleteAndRecoverAsync();
         Assert.Equal("1|1", await SqlAsync(Counts));
+        await DropDestroyAndRecoverAsync();
     }
 
     [SlowFact(budgetSeconds: 1200)]
@@ -62,15 +63,70 @@ public sealed partial class DatabaseTests
             """, isAdmin: true);
         await RunAsync("controlplane app db restore postgres --time latest");
         Assert.Equal("4|4", await SqlAsync(Counts));
+        await CheckIndexesAsync();
     }
 
-    private async Task StartShopAsync()
+    [SlowFact(budgetSeconds: 600)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "databases")]
+    public async Task A_destroy_archives_the_last_row_of_a_client_that_keeps_writing_or_warns()
     {
-        var (postgres, _) = await StartAsync();
+        await StartShopAsync(machineCount: 1);
+        Write("../writer.sh", """
+            PATH=/usr/lib/postgresql/$MAJOR_VERSION/bin:$PATH
+            while sleep 0.1; do
+              while sleep 0.1; do echo 'insert into orders default values; select count(*), now() from orders;'; done |
+                psql -h shop-postgres -qAt 2>/dev/null
+            done
+            """);
+        Assert.DoesNotContain("warning", await RunAsync("""
+            kubectl exec shop-postgres-0 -- sh -c "$(cat ../writer.sh)" >../acknowledged &
+            until [ -s ../acknowledged ]; do sleep 0.1; done
+            controlplane app db destroy postgres --confirm shop; wait
+            """));
+        var last = Acknowledged()[^1].Split('|');
+        await RunAsync("controlplane deploy");
+
+        // This user may not run commands in pods.
+        await RunAsync("""
+            controlplane user add rita --role view -n staging -o ../rita.kubeconfig
+            kubectl create -n staging role restore --verb '*' \
+              --resource pods,pvc,volumebackups,volumebackups/data,volumerestores
+            kubectl create -n staging rolebinding restore --role restore --user rita
+            """, isAdmin: true);
+        Assert.Contains("checking that the database app opens needs",
+            await RunAsync($"controlplane app db restore postgres --time '{last[1]}' --kubeconfig ../rita.kubeconfig"));
+        Assert.Equal(last[0], await SqlAsync("select count(*) from orders"));
+        await CheckIndexesAsync();
+
+        await RunAsync("kubectl scale sts shop-postgres --replicas 0");
+        await PrintsAsync("kubectl get pods -l controlplane.dev/database", "^No resources");
+        Assert.Contains("may lack the newest commits", await RunAsync("controlplane app destroy --confirm shop"));
+    }
+
+    private async Task DropDestroyAndRecoverAsync()
+    {
+        Assert.Contains("archivedUntil", await RunAsync("controlplane app status -o json"));
+        var time = await RunAsync($"{Admin} -c 'insert into orders default values' -c 'select now()' "
+            + @"-c '\c postgres' -c 'drop database app' -c 'create database app owner app'");
+        Assert.DoesNotContain("warning", await RunAsync("controlplane app destroy --confirm shop"));
+        await PrintsAsync("kubectl get pvc", "^No resources");
+        await RunAsync("controlplane deploy");
+        await PrintsAsync($"sleep 1; ls {Archive}/*.base | wc -l", "^[2-9]");
+        Assert.Matches("was recreated.*choose a time from",
+            await RunAsync("controlplane app db restore postgres --time latest", 1));
+        await RunAsync($"controlplane app db restore postgres --time '{time}'");
+        Assert.Equal("2|1", await SqlAsync(Counts));
+        await CheckIndexesAsync();
+    }
+
+    private async Task StartShopAsync(int machineCount = 2)
+    {
+        var (postgres, _) = await StartAsync(machineCount);
         await SetUpBackupsAsync();
         await DeployAsync($"postgres: {{version: {postgres}}}");
         await PrintsAsync("controlplane get volumebackups", "Succeeded");
-        await SqlAsync("create table orders (n serial); create table users (n serial)");
+        await SqlAsync("create table orders (n serial primary key); create table users (n serial)");
     }
 
     // Adds an order and a user, with the mistake between them. Returns the time before the mistake.

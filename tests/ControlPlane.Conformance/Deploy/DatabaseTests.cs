@@ -80,10 +80,10 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
             left => !left.Contains("shop"), Timeout);
     }
 
-    private async Task<(int Postgres, int Redis)> StartAsync()
+    private async Task<(int Postgres, int Redis)> StartAsync(int machineCount = 2)
     {
         var versions = DatabaseImages.AddTo(_pool.Registry);
-        await StartClusterAsync(machineCount: 2);
+        await StartClusterAsync(machineCount);
         return versions;
     }
 

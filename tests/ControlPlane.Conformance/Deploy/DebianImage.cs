@@ -13,7 +13,7 @@ internal sealed record DebianImage(params string[] Packages)
     private const string Pack = """
         list=$0.list; trees=$1; shift
         dpkg -L "$@" | grep '^/.' | sed -E 's,^/(bin|sbin|lib|lib64)(/|$),/usr/\1\2,' |
-          grep -Ev '^/(\.|usr/(include|share/(doc|man|info|locale|ri|lintian)))(/|$)|/gconv/|\.a$' |
+          grep -Ev '^/(\.|usr/(include|share/(doc|man|info|locale|ri|lintian)))(/|$)|/gconv/|\.(a|jmod)$' |
           grep -Pv '/django/.*/locale/(?!en(/|$)|__)' >"$list"
         for cache in $(sed -n 's,/[^/]*\.py$,/__pycache__,p' "$list" | sort -u); do
           [ ! -d "$cache" ] || trees="$trees $cache"

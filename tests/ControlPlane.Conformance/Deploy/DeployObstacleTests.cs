@@ -46,6 +46,16 @@ public sealed class DeployObstacleTests(ITestOutputHelper output) : IAsyncDispos
         await RespondWithAsync("500 Broken");
         Assert.Contains("Rolled back", await _app.RunAsync(1, "deploy", "shop"));
 
+        _app.Write("Appfile.yaml", "defaults: 0.5");
+        await RespondWithAsync("200 OK");
+        Assert.Contains("Adopting the defaults of 0.4:", await _app.RunAsync(0, "deploy", "shop", "--dry-run"));
+        Assert.Contains("Adopting the defaults of 0.4:", await _app.DeployAsync());
+        Assert.DoesNotContain("Adopting", await _app.RunAsync(0, "deploy", "shop", "--dry-run"));
+
+        _app.Write("api/db.php", "<?php");
+        Assert.Contains("would serve the source of api/db.php", await _app.RunAsync(1, "deploy", "shop"));
+        _app.Write(".dockerignore", "api");
+
         await _app.ShellAsync("kubectl create quota frozen --hard pods=0; printf '\\nrelease: true' >>shop/Procfile");
         Assert.Matches("release failed: .*quota.*frozen", await _app.RunAsync(1, "deploy", "shop", "--timeout", "8s"));
     }

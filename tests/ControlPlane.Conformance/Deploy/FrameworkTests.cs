@@ -111,6 +111,7 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
             Assert.Contains("Detected ASP.NET: src/Shop.Web/Shop.Web.csproj", await _app.DeployAsync());
             Assert.Contains($"Class1 in {color}", await _app.FetchAsync("/Color"));
             Assert.Equal($"h1 {{ color: {color} }}", await _app.FetchAsync("/css/site.css"));
+            _app.Write("Procfile", "web: cd src/Shop.Web/bin/publish/; dotnet Shop.Web.dll --urls http://*:$PORT");
         }
     }
 
@@ -172,6 +173,19 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("Detected Django with uv", await _app.DeployAsync());
         Assert.Equal("private", await _app.FetchAsync("/"));
         Assert.Contains("body {", await _app.FetchAsync(DjangoProject.AdminStyle));
+
+        // Without Django's static files, a job's build reads only the lock.
+        var jobs = await _app.ShellAsync("""
+            mkdir model; cp shop/pyproject.toml shop/uv.lock model; cd model
+            for n in 1 2; do "$CLI" job run --cpus 10m -- python3 -c "import billing; print(billing.ORIGIN, $n)"; done
+            """);
+        Assert.StartsWith("private 1\nprivate 2", jobs);
+        Assert.Contains("Reusing the installed packages", jobs);
+        _app.Write("../model/Procfile", "worker: python3 -c 'import billing, signal; signal.pause()'");
+        Assert.Contains("build: running", await _app.RunAsync(0, "deploy", "model"));
+        _app.Write("../model/edit.py", "");
+        Assert.DoesNotContain("build: running", await _app.RunAsync(0, "deploy", "model"));
+        Assert.Contains("build: running", await _app.RunAsync(0, "deploy", "model", "--rebuild"));
 
         _app.Write("pyproject.toml", project.Replace(", 'pytz'", ""));
         Assert.Contains("needs to be updated", await _app.RunAsync(1, "deploy", "shop"));

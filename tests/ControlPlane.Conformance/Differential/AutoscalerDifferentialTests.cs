@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Conformance.Workloads;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Differential;

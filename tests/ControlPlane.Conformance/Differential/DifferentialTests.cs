@@ -7,8 +7,7 @@ namespace ControlPlane.Conformance.Differential;
 
 /// <summary>Sends the same writes to kube-apiserver and to our server. They must agree, except where
 /// <c>known-differences.txt</c> explains why not.</summary>
-[Collection(nameof(SharedServers))]
-public sealed class DifferentialTests(SharedServers shared, ITestOutputHelper output)
+public sealed class DifferentialTests(SharedServers shared, ITestOutputHelper output) : IClassFixture<SharedServers>
 {
     private const string DryRun = "?dryRun=All";
 

@@ -1,13 +1,13 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Conformance.Extending;
 using ControlPlane.Harness;
 using ControlPlane.Plugins;
 
 namespace ControlPlane.Conformance.Differential;
 
 /// <summary>Runs the sample plug-ins, unchanged, against a real kube-apiserver.</summary>
-[Collection(nameof(SharedServers))]
-public sealed class PluginOnKubernetesTests(SharedServers servers) : IDisposable
+public sealed class PluginOnKubernetesTests(SharedServers servers) : IClassFixture<SharedServers>, IDisposable
 {
     private readonly Scratch _scratch = new();
 

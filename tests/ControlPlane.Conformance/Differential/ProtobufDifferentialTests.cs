@@ -13,8 +13,8 @@ namespace ControlPlane.Conformance.Differential;
 /// Exchanges protobuf with kube-apiserver, whose bytes are those of a Go client. <c>CRD_MANIFESTS</c> names a directory
 /// with further CRDs.
 /// </summary>
-[Collection(nameof(SharedServers))]
 public sealed class ProtobufDifferentialTests(SharedServers shared, ITestOutputHelper output)
+    : IClassFixture<SharedServers>
 {
     private const string Protobuf = "application/vnd.kubernetes.protobuf";
     private const string Definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";

@@ -46,6 +46,8 @@ public sealed class DevicePluginTests(ITestOutputHelper output) : IAsyncDisposab
         await UntilAllocatableAsync(2);
         Assert.Equal("a,b /dev/a /dev/b", await RunAsync("pair", "nvidia.com/gpu: 2"));
         await _kubectl.OkAsync("delete", "pod", "pair");
+        Assert.Equal("all", await AskForAllGpusAsync("privileged"));
+        Assert.Equal("void", await AskForAllGpusAsync("baseline"));
         await AssertNeedsNvidiaRuntimeAsync(gpus, "nvidia.com/gpu: 1");
         await gpus.DisposeAsync();
         await UntilAllocatableAsync(0);
@@ -93,6 +95,17 @@ public sealed class DevicePluginTests(ITestOutputHelper output) : IAsyncDisposab
         var description = await Eventually.BecomesAsync(() => _kubectl.OkAsync("describe", "pod", "cuda"),
             text => text.Contains("FailedAllocateDevices"), TimeSpan.FromSeconds(60));
         Assert.Matches("(?s)Status: +Pending.*FailedAllocateDevices.*--runtime oci", description);
+    }
+
+    /// <returns>The variable that NVIDIA's runtime would read, in a namespace with this Pod Security level.</returns>
+    private async Task<string> AskForAllGpusAsync(string level)
+    {
+        await _kubectl.OkAsync(
+            "label", "namespace", "default", $"pod-security.kubernetes.io/enforce={level}", "--overwrite");
+        await _kubectl.OkAsync("run", level, "--image=tools", "--env=NVIDIA_VISIBLE_DEVICES=all",
+            """--overrides={"spec":{"terminationGracePeriodSeconds":1}}""");
+        await _kubectl.OkAsync("wait", $"pod/{level}", "--for=condition=Ready");
+        return (await _kubectl.OkAsync("exec", level, "--", "sh", "-c", "echo $NVIDIA_VISIBLE_DEVICES")).Trim();
     }
 
     private async Task StartAsync(string kind)

@@ -52,7 +52,7 @@ internal sealed class GrownObject(JsonObject seed, string name)
     /// <summary>Returns the JSON. Call it only once, after all growth.</summary>
     public byte[] Encode()
     {
-        Document.Metadata()["name"] = name;
+        Document.Metadata()["name"] = seed.Text("kind") == "DatabaseServer" ? $"{name}-postgres" : name;
         foreach (var (index, addition) in _additions.Index())
         {
             if (addition.Target is JsonArray list) list.Add((JsonNode)$"@{index}");

@@ -37,6 +37,8 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact(budgetSeconds: 400)]
+    [Trait("FeatureOff", "ingress"), Trait("FeatureOn", "ingress")]
+    [Trait("FeatureOff", "load-balancer"), Trait("FeatureOn", "load-balancer")]
     public async Task An_ingress_and_a_load_balancer_reach_pods_on_another_host()
     {
         await _pool.StartAsync("usual", "usual");

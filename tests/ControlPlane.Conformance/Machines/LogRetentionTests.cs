@@ -18,6 +18,7 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
     [SlowFact(budgetSeconds: 200)]
     [Trait("Suite", "Long")]
     [Trait("Part", "logs")]
+    [Trait("FeatureOff", "log-retention"), Trait("FeatureOn", "log-retention")]
     public async Task A_team_that_writes_more_than_the_disk_holds_displaces_no_other_log_or_pod()
     {
         await StartAsync("small-disk");
@@ -66,8 +67,9 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
             output.WriteLine($"{logs * 50} MB: {forward:F1} s; with --tail: {backward:F1} s");
         }
 
+        // A string outside ASCII is the slowest to search for.
         var searches = Enumerable.Range(0, 8).Select(_ => BinaryProcess.Start(
-            _pool.Scratch.DirectoryPath, "logs", "big", "--grep", "absent", "--kubeconfig", _pool.KubeConfig)).ToList();
+            _pool.Scratch.DirectoryPath, "logs", "big", "--grep", "ошибка", "--kubeconfig", _pool.KubeConfig)).ToList();
         await Eventually.BecomesAsync(OpenLogsAsync, count => count >= 8, Timeout);
         var busyStart = await TimeAsync(() => RunJobAsync("default", "busy", "true"));
         Assert.DoesNotContain(searches, search => search.HasExited);

@@ -23,6 +23,7 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
     }
 
     [SlowFact(budgetSeconds: 400)]
+    [Trait("FeatureOff", "network-policy"), Trait("FeatureOn", "network-policy")]
     public Task Connections_match_the_model_under_random_policies() => RunAsync("usual", seed: 1, rounds: 15);
 
     [SlowFact(budgetSeconds: 600)]

@@ -29,6 +29,8 @@ public sealed class PodEncryptionTests(ITestOutputHelper output) : RentedHosts(o
               -d '{"metadata": {"annotations": {"controlplane.dev/wireguard-key": "other"} } }'
             """));
 
+        await AssertReplacementLeaksNothingAsync();
+
         // The link outlives the agent, but not the Node.
         Assert.Contains(Marker, await Hosts.OkAsync(2, $"systemctl stop {Agent}; {InPod(Fetch(_first))}"));
         await AdminAsync("controlplane delete node host-2");
@@ -83,6 +85,35 @@ public sealed class PodEncryptionTests(ITestOutputHelper output) : RentedHosts(o
         await JoinAsync(2, Public);
         _first = await StartPodAsync(1);
         _second = await StartPodAsync(2);
+    }
+
+    private async Task AssertReplacementLeaksNothingAsync()
+    {
+        // The laptop stands in for the gateway.
+        const string Gateway = "198.51.100.3";
+        var former = _first;
+        foreach (var host in (int[])[1, 2]) await Hosts.OkAsync(host, $"ip route replace default via {Gateway}");
+        await Hosts.OkAsync(Laptop, """
+            : > capture
+            tcpdump -i wan0 -nAlp --immediate-mode net 10.244.0.0/16 or udp port 9 >> capture 2>&1 &
+            until grep -q listening capture; do sleep 0.1; done
+            """);
+        var sender = $"bash -c 'until [ -e stop ]; do echo secret > /dev/udp/{former}/8125; sleep 0.1; done'";
+        await Hosts.OkAsync(2, $"{InPod(sender)} > /dev/null 2>&1 &");
+
+        await AdminAsync("controlplane delete pod web-1");
+        await UntilAsync(1, $"{Admin}controlplane get pod web-1 2>&1", "not found");
+        _first = await StartPodAsync(1);
+
+        // ICMP errors would reach only the first few. No node has the second address.
+        var connect = $"curl -sm 2 -w '%{{exitcode}}' 'http://{{{former},10.244.200.1}}:[8080-8085]' || true";
+        var fromOtherNode = await Hosts.OkAsync(2, InPod(connect));
+        var fromSameNode = await Hosts.OkAsync(1, InPod(connect));
+        await Hosts.OkAsync(2, "touch stop");
+        await Hosts.OkAsync(1, $"bash -c 'echo end-of-capture > /dev/udp/{Gateway}/9'");
+        Assert.DoesNotContain("10.244.", await UntilAsync(Laptop, "cat capture", "end-of-capture"));
+        const char Refused = '7';
+        Assert.Equal(new string(Refused, 24), fromOtherNode + fromSameNode);
     }
 
     // Also measures the throughput, for the benchmarks. The pods keep their MTU.

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Links;
 
 namespace ControlPlane.Conformance.Machines;
 

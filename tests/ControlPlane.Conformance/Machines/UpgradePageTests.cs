@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;
 
-/// <summary>Runs the upgrade page on three hosts of release 0.4, while a fourth requests the app from each.</summary>
+/// <summary>Runs the upgrade page on three hosts of release 0.5, while a fourth requests the app from each.</summary>
 public sealed class UpgradePageTests(ITestOutputHelper output) : ShopHosts(output, "docs/operations/upgrade.md")
 {
     private const int Visitor = 4;
@@ -12,8 +12,8 @@ public sealed class UpgradePageTests(ITestOutputHelper output) : ShopHosts(outpu
     [Trait("Part", "hosts")]
     public async Task An_app_serves_every_request_through_an_upgrade_a_rollback_and_the_switch()
     {
-        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_7fefa6d0");
-        Assert.SkipWhen(released is null, "RELEASE_BINARY_7fefa6d0 is not set; run .ci/long hosts");
+        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_3dc7477c");
+        Assert.SkipWhen(released is null, "RELEASE_BINARY_3dc7477c is not set; run .ci/long hosts");
         await StartAsync(serverCount: 3, released);
         await UntilProxiesRunAsync(released);
         await Hosts.OkAsync(Visitor, """
@@ -36,7 +36,7 @@ public sealed class UpgradePageTests(ITestOutputHelper output) : ShopHosts(outpu
 
         await UpgradeAsync(steps);
         await RunAsync($"{steps[2]}\n{steps[3]}");
-        await UntilAsync(1, $"{Admin}controlplane member list", "version floor 6");
+        await UntilAsync(1, $"{Admin}controlplane member list", "version floor 7");
         await RunAsync($"""
             env $(cat /etc/default/controlplane-agent) controlplane deploy shop
             controlplane app db restart -a shop postgres

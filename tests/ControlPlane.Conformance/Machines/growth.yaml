@@ -74,6 +74,7 @@ seeds:
 - {apiVersion: controlplane.dev/v1, kind: WorkflowRun, metadata: {name: plain}, spec: *steps}
 - {apiVersion: controlplane.dev/v1, kind: VolumeBackup, metadata: {name: plain}, spec: {claim: absent}}
 - {apiVersion: controlplane.dev/v1, kind: VolumeRestore, metadata: {name: plain}, spec: {claim: absent, backup: absent}}
+- {apiVersion: controlplane.dev/v1, kind: DatabaseServer, metadata: {name: plain}, spec: {engine: postgres, version: 17, cpu: 1k}}
 - {apiVersion: controlplane.dev/v1, kind: Framework, metadata: {name: plain}, spec: {tasks: 1, resources: {cpu: 1m}}}
 - {apiVersion: scheduling.k8s.io/v1beta1, kind: PodGroup, metadata: {name: plain}, spec: {schedulingPolicy: {gang: {minCount: 2}}}}
 - apiVersion: scheduling.k8s.io/v1beta1
@@ -93,6 +94,7 @@ seeds:
 samples:
   ObjectMeta.finalizers: a.test/x$i
   OwnerReference: {apiVersion: v1, kind: Pod, name: x$i, uid: x$i}
+  DatabaseClient: {podSelector: {}}
   LabelSelectorRequirement: {key: x$i, operator: NotIn, values: [a]}
   NodeSelectorRequirement: {key: x$i, operator: NotIn, values: [a]}
   ServicePort: {name: p$i, port: $n, targetPort: 80}

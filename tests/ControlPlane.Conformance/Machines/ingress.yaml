@@ -21,7 +21,7 @@ spec: {selector: {app: web}, ports: [{port: 80}]}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata: {name: web}
+metadata: {name: web, annotations: {kubernetes.io/ingress.class: nginx}}
 spec:
   tls: [{secretName: named}, {secretName: password}]
   rules:
@@ -32,7 +32,7 @@ apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata: {name: foreign}
 spec:
-  ingressClassName: nginx
+  ingressClassName: traefik
   tls: [{secretName: foreign}]
   defaultBackend: {service: {name: web, port: {number: 80}}}
 ---

@@ -25,6 +25,7 @@ case $kind in
 usual) ;;
 small-disk) mount -t tmpfs -o size=1g small "$folder" ;;
 long-history) set -- "$@" --log-retention-size 8Gi ;;
+few-results) set -- "$@" --job-results-size 8Mi --kubelet-dir "$folder/kubelet" ;;
 standard-paths)
   for own in /run /var/lib /var/log; do mount -t tmpfs own $own; done
   unset CONTROLPLANE_KUBELET_DIR ;;

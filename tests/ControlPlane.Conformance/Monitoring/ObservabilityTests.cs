@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
+using Microsoft.AspNetCore.SignalR.Client;
 
 namespace ControlPlane.Conformance.Monitoring;
 
@@ -80,6 +81,7 @@ public sealed class ObservabilityTests
             "kubernetes-admin patch secrets/ db", "kubernetes-admin create pods/exec web-",
             "in-process system:apiserver create pods/binding web-", "system:node:n patch pods/status web-",
             "etcd kubernetes-admin put / put greeting", "dashboard kubernetes-admin get /");
+        await ShowsAsync(ReadAuditAsync, "/live?at=%2Fqueues");
         Assert.DoesNotMatch("hunter2|aHVudGVyM", await ReadAuditAsync());
         await kubectl.OkAsync("delete", "deployment/web", "--cascade=foreground");
 
@@ -114,5 +116,10 @@ public sealed class ObservabilityTests
         browser.DefaultRequestHeaders.Authorization = new("Bearer", await login.Content.ReadAsStringAsync());
         using var page = await browser.GetAsync("/live?at=/", HttpCompletionOption.ResponseHeadersRead);
         page.EnsureSuccessStatusCode();
+
+        await using var hub = new HubConnectionBuilder().WithUrl(new Uri(link, "/hubs/page"),
+            options => options.Headers["Authorization"] = $"{browser.DefaultRequestHeaders.Authorization}").Build();
+        await hub.StartAsync();
+        await hub.StreamAsync<JsonNode>("Follow", "/live", "/queues", "").FirstAsync();
     }
 }

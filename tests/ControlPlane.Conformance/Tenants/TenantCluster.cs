@@ -3,7 +3,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Tenants;
 
-/// <summary>Three nodes with <c>manifests/tenants</c> applied. The first test that needs them starts them.</summary>
+/// <summary>Three nodes with the tenants that all tests share. The first test that needs them starts them.</summary>
 public sealed class TenantCluster : IAsyncDisposable
 {
     private MachinePool? _pool;
@@ -20,8 +20,12 @@ public sealed class TenantCluster : IAsyncDisposable
         TenantImages.AddTo(_pool.Registry);
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
         await _pool.StartAsync("usual", "usual", "usual");
-        await kubectl.OkAsync(
-            "apply", "--warnings-as-errors", "-f", Path.Combine(Repository.Root, "manifests", "tenants"));
+        foreach (var tenant in (string[])["buildbot", "flink", "jenkins", "spark", "zookeeper"])
+        {
+            var path = Path.Combine(Repository.Root, "manifests", "tenants", $"{tenant}.yaml");
+            await kubectl.OkAsync("apply", "--warnings-as-errors", "-f", path);
+        }
+
         return kubectl;
     }
 }

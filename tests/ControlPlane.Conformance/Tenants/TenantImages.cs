@@ -9,6 +9,13 @@ internal static class TenantImages
     private const string StartWorker = "buildbot-worker create-worker --no-logrotate . "
         + "$BUILDMASTER:$BUILDMASTER_PORT $WORKERNAME $WORKERPASS; exec twistd3 --nodaemon --python buildbot.tac";
 
+    // Hadoop 2 is older than Java's modules.
+    private static readonly string[] HadoopInternals =
+    [
+        "java.base/java.lang", "java.base/sun.nio.ch", "java.base/sun.net.util", "java.base/sun.net.dns",
+        "java.security.jgss/sun.security.krb5",
+    ];
+
     /// <summary>Adds the images. Skips the test if their layers are missing.</summary>
     public static void AddTo(FakeRegistry registry)
     {
@@ -20,6 +27,11 @@ internal static class TenantImages
         Add("flink", [shell, jvm], []);
         Add("zookeeper", [shell, jvm], [], "CLASSPATH=/opt/zookeeper/*");
         Add("buildbot", [shell], ["sh", "-ec", StartWorker]);
+        var opens = string.Join(' ', HadoopInternals.Select(package => $"--add-opens={package}=ALL-UNNAMED"));
+        Add("hadoop", [shell, jvm], [], "CLASSPATH=/etc/hadoop:/opt/hadoop:/opt/hadoop/*", $"JDK_JAVA_OPTIONS={opens}");
+        var debian = TestImage.Of(new() { ["Env"] = new JsonArray("PATH=/bin:/usr/bin:/usr/sbin") }, [Read("debian")]);
+        registry.Add("library/mariadb:local", debian);
+        registry.Add("library/memcached:local", debian);
 
         byte[] Read(string layer) => File.ReadAllBytes(Path.Combine(directory, $"{layer}.tar"));
 

@@ -9,7 +9,7 @@ namespace ControlPlane.Conformance.Tenants;
 /// </summary>
 [Trait("Suite", "Long")]
 [Trait("Part", "tenants")]
-public sealed class TenantTests(TenantCluster cluster, ITestOutputHelper output)
+public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper output)
     : IClassFixture<TenantCluster>, IAsyncDisposable
 {
     private const string Sums = "sums: {0=150015000, 1=149995000, 2=150005000}";
@@ -22,13 +22,14 @@ public sealed class TenantTests(TenantCluster cluster, ITestOutputHelper output)
 
     public async ValueTask DisposeAsync()
     {
-        if (_kubectl is null || TestContext.Current.TestState?.Result != TestResult.Failed) return;
-        output.WriteLine(await PollAsync("get queues,pods --all-namespaces -o wide"));
-        output.WriteLine(await PollAsync("events"));
-        foreach (var pod in Lines(await PollAsync("get pods -o name")))
+        if (_kubectl is null) return;
+        if (TestContext.Current.TestState?.Result == TestResult.Failed) await DescribeAsync();
+        foreach (var manifest in _applied)
         {
-            output.WriteLine($"{pod}:\n{await PollAsync($"logs {pod} --tail=60")}");
+            await _kubectl.OkWithInputAsync(manifest, "delete", "--wait=false", "-f", "-");
         }
+
+        await UntilGoneAsync("namespaces hdfs galera memcached backlog --ignore-not-found");
     }
 
     [SlowFact(budgetSeconds: 900)]
@@ -151,6 +152,16 @@ public sealed class TenantTests(TenantCluster cluster, ITestOutputHelper output)
     // Frameworks log some 403 responses and continue, for example during cleanup.
     private static void AssertAuthorized(string log) => Assert.False(log.Contains("is forbidden"), log);
 
+    private async Task DescribeAsync()
+    {
+        output.WriteLine(await PollAsync("get queues,pods --all-namespaces -o wide"));
+        output.WriteLine(await PollAsync("events"));
+        foreach (var pod in Lines(await PollAsync("get pods -o name")))
+        {
+            output.WriteLine($"{pod}:\n{await PollAsync($"logs {pod} --tail=60")}");
+        }
+    }
+
     private async Task ConnectAsync(string tenant)
     {
         _tenant = tenant;
@@ -204,7 +215,8 @@ public sealed class TenantTests(TenantCluster cluster, ITestOutputHelper output)
     private Task<string> UntilAsync(string command, string expected, params string[] arguments) =>
         Eventually.BecomesAsync(() => PollAsync(command, arguments), text => text.Contains(expected), Deadline);
 
-    private Task<string> OkAsync(string command) => _kubectl!.OkAsync(["-n", _tenant, .. command.Split(' ')]);
+    private Task<string> OkAsync(string command, params string[] arguments) =>
+        _kubectl!.OkAsync(["-n", _tenant, .. command.Split(' '), .. arguments]);
 
     /// <returns>The output of kubectl in the tenant's namespace, or its error.</returns>
     private async Task<string> PollAsync(string command, params string[] arguments)

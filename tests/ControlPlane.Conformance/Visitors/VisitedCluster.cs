@@ -56,7 +56,7 @@ public sealed class VisitedCluster : IAsyncDisposable
 
     internal string Output => string.Concat(Hosts.Select(host => $"{host.Name}:\n{host.Output}"));
 
-    /// <summary>The working directory of <see cref="RunAsync"/>.</summary>
+    /// <summary>The working directory of <see cref="RunAsync(string[])"/>.</summary>
     internal Scratch Scratch => _scratch;
 
     /// <summary>The start of all addresses. Reserved for testing (RFC 2544), beside the range of MachinePool.</summary>
@@ -85,7 +85,9 @@ public sealed class VisitedCluster : IAsyncDisposable
     internal Task RollOutAsync() => RunAsync("app", "config", "set", $"RELEASE={++_releaseCount}", "-a", "shop");
 
     /// <summary>Connects to one server. <see cref="Api"/> would first wait for a silent one.</summary>
-    internal JsonCluster ApiOf(VisitedHost host) => new(_scratch[$"{host.Name}.kubeconfig"]);
+    internal JsonCluster ApiOf(VisitedHost host) => new(KubeConfigOf(host));
+
+    internal string KubeConfigOf(VisitedHost host) => _scratch[$"{host.Name}.kubeconfig"];
 
     /// <summary>Returns the node of each replica that is ready and not terminating.</summary>
     internal async Task<List<string>> ReplicaNodesAsync(JsonCluster? api = null)
@@ -106,7 +108,7 @@ public sealed class VisitedCluster : IAsyncDisposable
     /// <summary>Waits until all servers, nodes and proxies work, and the app has three ready replicas.</summary>
     internal async Task UntilHealthyAsync()
     {
-        await Eventually.BecomesAsync(() => TryRunAsync("member", "list"), list => list.ExitCode == 0
+        await Eventually.BecomesAsync(() => TryRunAsync(Timeout, "member", "list"), list => list.ExitCode == 0
             && !list.Output.Contains("unreachable") && !list.Output.Contains("full"), Timeout);
         await Eventually.BecomesAsync(() => Api.FindAsync("/api/v1/nodes"), nodes => nodes.Items("items")
             .Count(node => IsServing(node) && node.Count("spec", "taints") == 0) == 3, Timeout);
@@ -116,9 +118,11 @@ public sealed class VisitedCluster : IAsyncDisposable
     }
 
     /// <summary>Runs a command of the binary, and returns its output.</summary>
-    internal async Task<string> RunAsync(params string[] arguments)
+    internal Task<string> RunAsync(params string[] arguments) => RunAsync(Timeout, arguments);
+
+    internal async Task<string> RunAsync(TimeSpan timeout, params string[] arguments)
     {
-        var result = await TryRunAsync(arguments);
+        var result = await TryRunAsync(timeout, arguments);
         Assert.True(result.ExitCode == 0, $"controlplane {string.Join(' ', arguments)}: {result}");
         return result.Output;
     }
@@ -184,7 +188,7 @@ public sealed class VisitedCluster : IAsyncDisposable
         AdminKubeConfig.Write(KubeConfig, [.. urls], keys);
         foreach (var (host, url) in Hosts.Zip(urls))
         {
-            AdminKubeConfig.Write(_scratch[$"{host.Name}.kubeconfig"], [url], keys);
+            AdminKubeConfig.Write(KubeConfigOf(host), [url], keys);
         }
 
         foreach (var host in Hosts) await host.FormatDiskAsync(_scratch["seed"]);
@@ -214,7 +218,7 @@ public sealed class VisitedCluster : IAsyncDisposable
         ServiceAddress = (await Api.FindAsync("/api/v1/namespaces/default/services/shop")).Text("spec", "clusterIP");
     }
 
-    private Task<Finished> TryRunAsync(params string[] arguments) => BinaryProcess.RunAsync(
+    private Task<Finished> TryRunAsync(TimeSpan timeout, params string[] arguments) => BinaryProcess.RunAsync(
         BinaryProcess.BinaryPath, _scratch.DirectoryPath,
-        new Dictionary<string, string> { ["KUBECONFIG"] = KubeConfig }, arguments, Timeout);
+        new Dictionary<string, string> { ["KUBECONFIG"] = KubeConfig }, arguments, timeout);
 }

@@ -11,6 +11,12 @@ internal sealed class VisitedHost : IAsyncDisposable
 {
     private const int NetworkNamespace = 0x40000000;
 
+    // EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH.
+    private const uint ShutDownFileSystem = 0x8004587D, WithoutFlush = 2;
+
+    // The target of that ioctl. Only the host's disk has this file, so no other file system can be shut down.
+    private const string DiskMarker = "disk/host-disk";
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     private readonly int _number;
@@ -19,6 +25,7 @@ internal sealed class VisitedHost : IAsyncDisposable
     private readonly FaultPage _faults;
     private BinaryProcess? _init;
     private string _earlierOutput = "";
+    private bool _isDiskShutDown;
 
     /// <param name="switch">The bridge to plug it into.</param>
     /// <param name="directory">Where it keeps its disk. The parent has <c>faults.so</c>.</param>
@@ -51,11 +58,13 @@ internal sealed class VisitedHost : IAsyncDisposable
         truncate -s 8G disk.img; mkfs.ext4 -qm0 disk.img
         mkdir disk; mount -o loop disk.img disk
         cp -a '{seed}' disk/server
+        touch {DiskMarker}; sync -f disk
         """);
 
     /// <param name="cluster">The value of <c>--initial-cluster</c>.</param>
     public async Task BootAsync(string cluster)
     {
+        if (_isDiskShutDown) await RemountDiskAsync();
         var join = string.Concat(Limits.Directories.Select(group => $"echo $$ > {group}/cgroup.procs;"));
         _init = BinaryProcess.Start("unshare", _directory, null,
         [
@@ -71,12 +80,15 @@ internal sealed class VisitedHost : IAsyncDisposable
         _init.WriteLine("");
     }
 
-    /// <summary>Unplugs it first, because the kernel would close its connections in good order.</summary>
+    /// <summary>
+    /// Drops all unsynced writes. Unplugs the host first, because the kernel would close its connections in good order.
+    /// </summary>
     public async Task CutPowerAsync()
     {
         if (_init is null) return;
         IsReachable = false;
         await ShellAsync($"ip link delete {Cable} || true");
+        DropUnsyncedWrites();
         _init.KillTree();
         await _init.WaitForExitAsync(Timeout);
         _earlierOutput += _init.Output;
@@ -89,6 +101,7 @@ internal sealed class VisitedHost : IAsyncDisposable
     public async Task ShutDownAsync()
     {
         await InsideAsync($"mkdir -p /run/systemd/system; {Stop("agent")}; {Stop("server")}");
+        await ShellAsync("sync -f disk");
         await CutPowerAsync();
     }
 
@@ -111,6 +124,12 @@ internal sealed class VisitedHost : IAsyncDisposable
         nft add chain ip cut in '{ type filter hook input priority 0; }'
         nft add rule ip cut in tcp dport 7000 drop
         nft add rule ip cut in tcp sport 7000 drop
+        """);
+
+    public Task SetTunnelBlockedAsync(bool isBlocked) => InsideAsync(!isBlocked ? "nft delete table ip blocked" : """
+        nft add table ip blocked
+        nft add chain ip blocked in '{ type filter hook input priority 0; }'
+        nft add rule ip blocked in udp dport 4789 drop
         """);
 
     /// <summary>Takes all free space. The disk's image is sparse, so this takes none of this machine's.</summary>
@@ -160,10 +179,32 @@ internal sealed class VisitedHost : IAsyncDisposable
     [DllImport("libc", EntryPoint = "setns")]
     private static extern int SetNamespace(SafeFileHandle file, int type);
 
+    [DllImport("libc", EntryPoint = "ioctl", SetLastError = true)]
+    private static extern int Ioctl(SafeFileHandle file, nuint request, in uint argument);
+
     private static string Stop(string role) => $"""
         touch /run/{role}.stopped; pid=$(cat /run/{role}.pid); kill $pid
         while kill -0 $pid 2>&-; do sleep 0.1; done
         """;
+
+    private void DropUnsyncedWrites()
+    {
+        using var marker = File.OpenHandle(Path.Combine(_directory, DiskMarker));
+        var result = Ioctl(marker, ShutDownFileSystem, WithoutFlush);
+        Assert.True(result == 0, $"cannot shut down the disk of {Name}: {Marshal.GetLastPInvokeErrorMessage()}");
+        _isDiskShutDown = true;
+    }
+
+    // The other hosts have copies of the mount, which keep its page cache. Removing the mount point detaches them.
+    private async Task RemountDiskAsync()
+    {
+        await ShellAsync("""
+            umount --lazy disk; rmdir disk
+            while [ -n "$(losetup --associated disk.img)" ]; do sleep 0.1; done
+            mkdir disk; mount -o loop disk.img disk
+            """);
+        _isDiskShutDown = false;
+    }
 
     private Task InsideAsync(string script)
     {

@@ -15,6 +15,7 @@ public sealed class WritingApp : IAsyncDisposable
     internal const string Host = "orders.example";
 
     private const string Members = "controlplane.dev/database-member";
+    private const string Psql = "/usr/lib/postgresql/17/bin/psql";
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
 
@@ -37,7 +38,7 @@ public sealed class WritingApp : IAsyncDisposable
     internal async Task<VisitedHost> UntilHealthyAsync()
     {
         await Cluster.UntilHealthyAsync();
-        var members = await Eventually.BecomesAsync(ListMembersAsync,
+        var members = await Eventually.BecomesAsync(() => ListMembersAsync(),
             pods => pods.Count(VisitedCluster.IsServing) == 3 && pods.Count(IsPrimary) == 1, Timeout);
         await Eventually.UntilAsync(() => Holders.Count == 1, () => $"{Holders.Count} hosts hold the address", Timeout);
         return Cluster.Hosts.Single(host => host.Name == members.Single(IsPrimary).Text("spec", "nodeName"));
@@ -66,6 +67,34 @@ public sealed class WritingApp : IAsyncDisposable
         return copies[0];
     }
 
+    /// <summary>Runs a script in the member on a host, through that host's server.</summary>
+    internal async Task<string> InMemberAsync(VisitedHost host, string script)
+    {
+        using var api = Cluster.ApiOf(host);
+        var member = (await ListMembersAsync(api)).Single(pod => pod.Text("spec", "nodeName") == host.Name);
+        return await Cluster.Kubectl.OkAsync("exec", "--kubeconfig", Cluster.KubeConfigOf(host),
+            member.Text("metadata", "name"), "--", "sh", "-ec", script);
+    }
+
+    /// <summary>Runs each statement as the superuser in the member on a host. None may have a single quote.</summary>
+    internal async Task<string> SqlAsync(VisitedHost host, params string[] statements)
+    {
+        var commands = string.Concat(statements.Select(statement => $" -c '{statement}'"));
+        var printed = await InMemberAsync(host, $"{Psql} -U controlplane -v ON_ERROR_STOP=1 -qAt{commands}");
+        return printed.Trim();
+    }
+
+    /// <summary>Waits until another host has the primary, and returns that host.</summary>
+    internal async Task<VisitedHost> UntilReplacedAsync(VisitedHost former)
+    {
+        using var api = Cluster.ApiOf(Cluster.Hosts.First(host => host != former));
+        var members = await Eventually.BecomesAsync(
+            () => ListMembersAsync(api), pods => pods.Exists(IsSuccessor), Timeout);
+        return Cluster.Hosts.Single(host => host.Name == members.Single(IsSuccessor).Text("spec", "nodeName"));
+
+        bool IsSuccessor(JsonObject pod) => IsPrimary(pod) && pod.Text("spec", "nodeName") != former.Name;
+    }
+
     /// <summary>Returns the pods and the ends of all logs.</summary>
     internal async Task<string> DescribeAsync()
     {
@@ -87,15 +116,17 @@ public sealed class WritingApp : IAsyncDisposable
     private static bool IsPrimary(JsonObject pod) =>
         pod.Text("metadata", "labels", "controlplane.dev/database-role") == "primary";
 
-    private async Task<List<JsonObject>> ListMembersAsync() =>
-        [.. (await Cluster.Api.FindAsync($"/api/v1/namespaces/default/pods?labelSelector={Members}")).Items("items")];
+    private static async Task<List<JsonObject>> ListMembersAsync(JsonCluster api) =>
+        [.. (await api.FindAsync($"/api/v1/namespaces/default/pods?labelSelector={Members}")).Items("items")];
+
+    private Task<List<JsonObject>> ListMembersAsync() => ListMembersAsync(Cluster.Api);
 
     private async Task<HashSet<long>> ReadCopyAsync(JsonObject member)
     {
         string[] query =
         [
             "exec", member.Text("metadata", "name"), "-c", "postgres", "--",
-            "/usr/lib/postgresql/17/bin/psql", "-d", "app", "-Atc", "SELECT id FROM orders",
+            Psql, "-d", "app", "-Atc", "SELECT id FROM orders",
         ];
 
         // A pod stays ready through a lost quorum or a short fault, after which its agent must first reconnect.

@@ -9,7 +9,8 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
     : IClassFixture<WritingApp>, IAsyncDisposable
 {
     private const int Budget = 1500;
-    private const double PageSecondsMax = 5, WriteSecondsMax = 35, DrainSecondsMax = 10;
+    private const double PageSecondsMax = 5, WriteSecondsMax = 35, DrainSecondsMax = 10, ResignSecondsMax = 60;
+    private const string CurrentSegment = "pg_walfile_name(pg_current_wal_lsn())";
 
     // Successes between two failures that are this close do not end an outage.
     private static readonly TimeSpan OutageGapMax = TimeSpan.FromSeconds(1);
@@ -92,6 +93,97 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         });
     }
 
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-crashes")]
+    public Task The_primary_resigns_when_its_disk_is_full() =>
+        DisablePrimaryAsync((host, isOn) => host.SetDiskFullAsync(isOn));
+
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-crashes")]
+    public Task The_primary_resigns_when_its_disk_hangs() =>
+        DisablePrimaryAsync((host, isOn) => host.SetDiskHungAsync(isOn));
+
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-crashes")]
+    public Task The_primary_resigns_when_its_tunnel_is_blocked() =>
+        DisablePrimaryAsync((host, isOn) => host.SetTunnelBlockedAsync(isOn));
+
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-crashes")]
+    public Task The_primary_resigns_when_its_postmaster_is_stopped() =>
+        DisablePrimaryAsync((host, isOn) => isOn ? StopPostmasterAsync(host, isStopped: true) : Task.CompletedTask);
+
+    // The former primary responds again just after the promotion, while clients still have connections to it.
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-crashes")]
+    public async Task Clients_leave_a_primary_that_returns_from_a_partition_of_26_seconds()
+    {
+        await app.EnsureStartedAsync();
+        var victim = await app.UntilHealthyAsync();
+        await app.ConcentrateOnAsync(_cluster.Hosts.First(host => host != victim));
+        await JudgeAsync(
+            victim, WriteSecondsMax, visits => HoldAsync(visits, CutAsync, victim, TimeSpan.FromSeconds(26)));
+        Assert.NotEqual(victim, await app.UntilHealthyAsync());
+    }
+
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-crashes")]
+    public async Task A_former_primary_rejoins_after_2_GB_of_WAL()
+    {
+        await app.EnsureStartedAsync();
+        var victim = await app.UntilHealthyAsync();
+        await app.ConcentrateOnAsync(_cluster.Hosts.First(host => host != victim));
+        await VisitAsync(async visits =>
+        {
+            await _cluster.SetOffAsync(victim, isOff: true);
+            var successor = await app.UntilReplacedAsync(victim);
+            await VisitorDrill.UntilAllPathsWorkAsync(visits);
+            await RecycleWalAsync(successor, segmentCount: 128);
+            output.WriteLine($"  {victim.Name} boots after {visits.Now.TotalSeconds:0} s");
+            await _cluster.SetOffAsync(victim, isOff: false);
+        });
+    }
+
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-needless")]
+    public Task No_failover_follows_when_all_postmasters_are_stopped() => DisableAllAsync(StopPostmasterAsync);
+
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-needless")]
+    public Task No_failover_follows_when_all_tunnels_are_blocked() =>
+        DisableAllAsync((host, isOn) => host.SetTunnelBlockedAsync(isOn));
+
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-needless")]
+    public async Task No_row_is_lost_when_all_disks_are_full()
+    {
+        // PostgreSQL exits once it cannot write WAL, so Patroni holds an election afterward.
+        await app.EnsureStartedAsync();
+        await app.UntilHealthyAsync();
+        await VisitAsync(visits => HoldOnAllAsync(visits, (host, isOn) => host.SetDiskFullAsync(isOn)));
+    }
+
+    [SlowFact(Budget)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-needless")]
+    public Task No_failover_follows_ten_minutes_of_overload_with_all_connections_in_use() =>
+        RequireSamePrimaryAsync(async _ =>
+        {
+            var summary = await _cluster.RunAsync(
+                TimeSpan.FromMinutes(15), "app", "run", "-a", "orders", "python3 /orders.py overload 10");
+            output.WriteLine($"  {summary.Trim()}");
+            Assert.Contains("commits in 10 minutes, no free connection in 10", summary);
+        });
+
     public async ValueTask DisposeAsync()
     {
         if (TestContext.Current.TestState?.Result == TestResult.Failed) output.WriteLine(await app.DescribeAsync());
@@ -111,11 +203,67 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         await _cluster.Hosts.First(other => other != host).SetServerStoppedAsync(isStopped);
     }
 
+    private async Task StopPostmasterAsync(VisitedHost host, bool isStopped) =>
+        await app.InMemberAsync(host, $"kill -{(isStopped ? "STOP" : "CONT")} $(head -1 /data/pgdata/postmaster.pid)");
+
+    // A segment has 16 MiB. Each commit waits for the remaining standby, which therefore keeps up.
+    private async Task RecycleWalAsync(VisitedHost primary, int segmentCount)
+    {
+        const int BatchSize = 8;
+        const string Switch = "select pg_switch_wal(), pg_logical_emit_message(true, $$drill$$, $$$$)";
+        var first = await app.SqlAsync(primary, $"select {CurrentSegment}");
+        for (var count = 0; count < segmentCount; count += BatchSize)
+        {
+            await app.SqlAsync(primary, [.. Enumerable.Repeat(Switch, BatchSize), "checkpoint"]);
+        }
+
+        Assert.DoesNotContain(first, await app.SqlAsync(primary, "select name from pg_ls_waldir()"));
+    }
+
+    private Task DisableAllAsync(FaultSwitch fault) => RequireSamePrimaryAsync(visits => HoldOnAllAsync(visits, fault));
+
+    private async Task HoldOnAllAsync(Visits visits, FaultSwitch fault)
+    {
+        await Task.WhenAll(_cluster.Hosts.Select(host => fault(host, true)));
+        await visits.BetweenAsync(visits.Now, visits.Now + TimeSpan.FromSeconds(ResignSecondsMax));
+        await Task.WhenAll(_cluster.Hosts.Select(host => fault(host, false)));
+    }
+
+    // Each promotion starts a timeline, so this also finds a role that has moved and returned.
+    private async Task RequireSamePrimaryAsync(Func<Visits, Task> inject)
+    {
+        const string Timeline = $"select left({CurrentSegment}, 8)";
+        await app.EnsureStartedAsync();
+        var primary = await app.UntilHealthyAsync();
+        await PermitResignationAsync(primary);
+        var timeline = await app.SqlAsync(primary, Timeline);
+        await VisitAsync(inject);
+        Assert.Equal(primary.Name, (await app.UntilHealthyAsync()).Name);
+        Assert.Equal(timeline, await app.SqlAsync(primary, Timeline));
+    }
+
+    // A member resigns at most once in ten minutes, and may have done so in an earlier test.
+    private async Task PermitResignationAsync(VisitedHost host) =>
+        await app.InMemberAsync(host, "rm -f /dev/shm/last-resignation");
+
     private static async Task HoldAsync(Visits visits, FaultSwitch fault, VisitedHost host, TimeSpan duration)
     {
         await fault(host, true);
         await visits.BetweenAsync(visits.Now, visits.Now + duration);
         await fault(host, false);
+    }
+
+    // The fault outlasts the limit, so writes must resume while it lasts.
+    private async Task DisablePrimaryAsync(FaultSwitch fault)
+    {
+        await app.EnsureStartedAsync();
+        var victim = await app.UntilHealthyAsync();
+        await app.ConcentrateOnAsync(_cluster.Hosts.First(host => host != victim));
+        await PermitResignationAsync(victim);
+        var duration = TimeSpan.FromSeconds(ResignSecondsMax * 1.5);
+        var (_, writeSeconds) = await VisitAsync(visits => HoldAsync(visits, fault, victim, duration));
+        Assert.NotEqual(victim, await app.UntilHealthyAsync());
+        Assert.InRange(writeSeconds, 0, ResignSecondsMax);
     }
 
     // The first host holds everything, the second is a standby's, and the third holds whatever has moved there.

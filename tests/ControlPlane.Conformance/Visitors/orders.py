@@ -3,6 +3,8 @@ import os
 import queue
 import signal
 import sys
+import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import psycopg2
@@ -19,10 +21,41 @@ def execute(statement, *values):
         with connection, connection.cursor() as cursor:
             cursor.execute(statement, values)
     except psycopg2.Error:
-        connection = None
+        # Like many pools, it keeps a connection after an SQL error.
+        if connection and connection.closed:
+            connection = None
         raise
     finally:
         pool.put(connection)
+
+
+def overload(minutes):
+    """Keeps more clients busy than the database has connections."""
+    start = time.monotonic()
+    exhausted_minutes = set()
+    commits = []
+
+    def work():
+        connection = None
+        while (minute := (time.monotonic() - start) // 60) < minutes:
+            try:
+                connection = connection or psycopg2.connect(os.environ["DATABASE_URL"])
+                with connection, connection.cursor() as cursor:
+                    cursor.execute("INSERT INTO reports SELECT max(md5(n::text)) FROM generate_series(1, 20000) n")
+                commits.append(minute)
+            except psycopg2.Error as error:
+                if "connection slots" in str(error) or "too many clients" in str(error):
+                    exhausted_minutes.add(minute)
+                connection = None
+                time.sleep(1)
+
+    execute("CREATE TABLE IF NOT EXISTS reports (digest text)")
+    clients = [threading.Thread(target=work) for _ in range(110)]
+    for client in clients:
+        client.start()
+    for client in clients:
+        client.join()
+    print(f"{len(commits)} commits in {len(set(commits))} minutes, no free connection in {len(exhausted_minutes)}")
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -52,6 +85,8 @@ class Server(ThreadingHTTPServer):
 
 if sys.argv[1:] == ["migrate"]:
     execute("CREATE TABLE IF NOT EXISTS orders (id bigint PRIMARY KEY)")
+elif sys.argv[1:2] == ["overload"]:
+    overload(int(sys.argv[2]))
 else:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     Server(("", int(os.environ["PORT"])), Handler).serve_forever()

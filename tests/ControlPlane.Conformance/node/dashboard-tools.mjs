@@ -3,8 +3,8 @@
 // The protocol is that of dashboard.mjs. Arguments are separated by " | ". A script error, a violation of the policy
 // and any element with the class "injected" fail the current command.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { readdirSync, readFileSync } from "node:fs";
+import { createServer, request as send } from "node:http";
 import { createRequire } from "node:module";
 import { basename } from "node:path";
 import { createInterface } from "node:readline";
@@ -12,19 +12,26 @@ import { chromium } from "playwright-core";
 
 const [executablePath, directory] = process.argv.slice(2);
 const { resolve } = createRequire(import.meta.url);
-const desktop = { width: 1280, height: 900 };
+const desktop = { width: 1440, height: 900 };
 const browser = await chromium.launch({
   executablePath,
   args: ["--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
 });
 // The servers' certificates are issued by the test cluster's CA.
-const page = await (await browser.newContext({ viewport: desktop, ignoreHTTPSErrors: true })).newPage();
-page.setDefaultTimeout(60_000);
+const context = await browser.newContext({ viewport: desktop, ignoreHTTPSErrors: true });
+context.setDefaultTimeout(60_000);
 const errors = [];
 const requested = [];
-page.on("pageerror", (error) => errors.push(error.message));
-page.on("console", (message) => message.text().includes("Content Security Policy") && errors.push(message.text()));
-page.on("request", (request) => requested.push(request.url()));
+context.on("weberror", (failure) => errors.push(failure.error().message));
+context.on("console", (message) => message.text().includes("Content Security Policy") && errors.push(message.text()));
+context.on("request", (request) => requested.push(request.url()));
+// Serves scripts and styles from a checkout's directory Assets, so that a change needs no build.
+if (process.env.DASHBOARD_ASSETS) {
+  const root = process.env.DASHBOARD_ASSETS;
+  const files = new Map(readdirSync(root, { recursive: true }).map((file) => [basename(file), `${root}/${file}`]));
+  await context.route("**/assets/**", (route) => route.fulfill({ path: files.get(basename(route.request().url())) }));
+}
+let page = await context.newPage();
 
 const commands = {
   // Reloads the page, even if only the fragment differs.
@@ -41,6 +48,41 @@ const commands = {
   type: (text) => page.keyboard.type(text),
   press: (key) => page.keyboard.press(key),
   resize: (width) => page.setViewportSize({ ...desktop, width: Number(width) }),
+  picture: (name) => directory
+    && page.screenshot({ path: `${directory}/${name}.png`, fullPage: true, clip: { ...desktop, x: 0, y: 0, height: 1150 } }),
+  focus: (selector) => page.locator(selector).first().focus(),
+  // Opens the current page again until there are so many tabs, or closes the last ones. The last becomes current.
+  async tabs(count) {
+    while (context.pages().length < Number(count)) await (await context.newPage()).goto(page.url());
+    for (const extra of context.pages().slice(Number(count))) await extra.close();
+    page = context.pages().at(-1);
+  },
+  async "find-in-all"(selector) {
+    for (const tab of context.pages()) await tab.locator(selector).first().waitFor({ state: "attached" });
+  },
+  // Drags across an element, between two fractions of its width.
+  async drag(selector, from, to) {
+    await page.locator(selector).hover();
+    const { x, y, width, height } = await page.locator(selector).boundingBox();
+    await page.mouse.move(x + width * from, y + height / 2);
+    await page.mouse.down();
+    await page.mouse.move(x + width * to, y + height / 2, { steps: 3 });
+    await page.mouse.up();
+  },
+  // Takes the browser's six connections with endless responses, so that the next request has to wait.
+  occupy: () => page.evaluate(async () => {
+    const { signal } = window.occupying = new AbortController();
+    const headers = { Authorization: `Bearer ${localStorage.session}` };
+    window.held = await Promise.all([1, 2, 3, 4, 5, 6].map((one) => fetch(`/live?at=/apply&${one}`, { headers, signal })));
+  }),
+  release: () => page.evaluate(() => window.occupying.abort()),
+  // Starts a reverse proxy that passes no WebSocket.
+  proxy: (port, upstream) => new Promise((listening) => createServer((request, response) => {
+    const { upgrade, connection, ...headers } = request.headers;
+    const options = { host: "127.0.0.1", port: upstream, path: request.url, method: request.method, headers };
+    const forwarded = send(options, (result) => result.pipe(response.writeHead(result.statusCode, result.headers)));
+    request.pipe(forwarded.on("error", () => response.destroy()));
+  }).listen(Number(port), "127.0.0.1", listening)),
   "not-loaded": (name) => assert.deepEqual(requested.filter((url) => url.includes(name)), []),
   // Waits until the visible text of an element matches a regular expression.
   async match(selector, pattern) {
@@ -82,7 +124,10 @@ const commands = {
       assert.deepEqual(serious.map(({ id, nodes }) => `${colorScheme}: ${id} at ${nodes[0].html.slice(0, 200)}`), []);
     }
     await page.setViewportSize({ width: 390, height: 800 });
-    if (directory) await page.screenshot({ path: `${directory}/${name}-phone.png`, fullPage: true });
+    for (const colorScheme of directory ? ["dark", "light"] : []) {
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: `${directory}/${name}-phone-${colorScheme}.png`, fullPage: true });
+    }
     const width = await page.evaluate(() => document.scrollingElement.scrollWidth);
     await page.setViewportSize(desktop);
     assert.ok(width <= 390, `the page is ${width} px wide`);

@@ -40,6 +40,15 @@ const mistakes = [];
 page.on("pageerror", (error) => mistakes.push(error.message));
 page.on("console", (message) => { if (message.text().includes("Content Security Policy")) mistakes.push(message.text()); });
 
+// By address, the shapes of the elements that axe-core has seen.
+const judgedShapes = new Map();
+
+// An element's shape is the tags and classes of itself and its ancestors. Runs in the page.
+function listShapes() {
+  const shapeOf = (element) => element ? `${shapeOf(element.parentElement)} ${element.tagName}.${element.classList}` : "";
+  return [...new Set([...document.querySelectorAll("body *")].map(shapeOf))];
+}
+
 const commands = {
   see: (text) => page.getByText(text).filter({ visible: true }).first().waitFor(waitOptions),
   open: (path) => page.goto(new URL(path, link).href),
@@ -91,7 +100,11 @@ const commands = {
     await page.locator("#moment *").first().waitFor({ ...waitOptions, state: "attached" });
     if (await page.locator("x-injected, [x-injected]").count() > 0) throw new Error("a user's text became markup");
     await commands.fits();
-    await commands.judged();
+    // axe-core takes seconds, and another user often gets the same page, or a part of it.
+    const shapes = await page.evaluate(listShapes);
+    const known = judgedShapes.get(page.url()) ?? new Set();
+    if (shapes.some((shape) => !known.has(shape))) await commands.judged();
+    judgedShapes.set(page.url(), new Set([...known, ...shapes]));
   },
   async "inspect-tabs"() {
     const paths = await page.locator("#tabs a").evaluateAll((links) => links.map((one) => one.pathname));

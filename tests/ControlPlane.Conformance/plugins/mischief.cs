@@ -26,6 +26,8 @@ public sealed class Mischiefs : IReconciler<Mischief>
 {
     private static readonly List<byte[]> Kept = [];
 
+    public string Key { get; } = File.ReadAllText(Environment.GetEnvironmentVariable("KEY_FILE") ?? "/dev/null");
+
     public static Interest Interest => Interest.In<Mischief>().AndOwned<ConfigMap>();
 
     public Plan Reconcile(Mischief mischief, World world)

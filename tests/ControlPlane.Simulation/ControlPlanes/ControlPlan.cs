@@ -31,6 +31,8 @@ internal sealed record ControlPlan
     /// <summary>Whether Workflows run, and the leader also crashes right after their writes.</summary>
     public bool HasWorkflows { get; init; }
 
+    public LateFeatures LateFeatures { get; init; } = LateFeatures.None;
+
     public static ControlPlan Generate(SeededRandom random) => new()
     {
         NodeCount = (int)random.Between(1, 4),
@@ -52,6 +54,7 @@ internal sealed record ControlPlan
             FaultInterval > TimeSpan.Zero ? $"a fault every {FaultInterval.TotalSeconds:F0} s" : null,
             HasClockJumps ? "clock jumps" : null,
             HasWorkflows ? "crashes between workflow steps" : null,
+            LateFeatures.Features.Count > 0 ? $"{LateFeatures}" : null,
         ];
         return $"{NodeCount} nodes, latency ≤ {LatencyMillisecondsMax} ms, {FaultDuration.TotalSeconds:F0} s of faults; "
             + string.Join(", ", faults.Where(fault => fault is not null));

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Harness;
 using ControlPlane.Simulation.Mutants;
 using Xunit;
@@ -9,7 +10,8 @@ namespace ControlPlane.Simulation.ControlPlanes;
 /// </summary>
 public sealed class ControlPlaneTests
 {
-    private const int DefaultSeedCount = 4;
+    // .ci/run simulates the first 100.
+    private const int DefaultSeedCount = 1;
     private const string ScenarioDirectory = "tests/ControlPlane.Simulation/ControlPlanes/Scenarios";
 
     // The scenarios share a process, because compiling the control plane takes longer than playing them.
@@ -32,12 +34,20 @@ public sealed class ControlPlaneTests
     [Fact]
     public void Every_scenario_has_a_description() => Scenario.CheckClaims(ScenarioDirectory);
 
-    [Fact]
+    [Fact(Explicit = true)]
     public void Invariants_hold_for_every_seed()
     {
         var (exitCode, output, _) = ControlRun.RunInChildProcess(1, DefaultSeedCount);
         Assert.True(exitCode == 0, output);
         Assert.Contains("all checks passed", output);
+    }
+
+    [Fact]
+    public void The_first_seeds_start_with_each_feature_off_and_with_all_on()
+    {
+        var plans = Enumerable.Range(1, 40).Select(seed => LateFeatures.Generate((ulong)seed, TimeSpan.Zero)).ToList();
+        Assert.Empty(ClusterFeature.All.Except(plans.SelectMany(plan => plan.Features)));
+        Assert.Contains(LateFeatures.None, plans);
     }
 
     // This seed is sensitive to the order in which the garbage collector visits kinds.

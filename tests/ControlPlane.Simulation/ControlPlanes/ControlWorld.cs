@@ -71,6 +71,7 @@ internal sealed class ControlWorld
         _keepsLog = keepsLog;
         _random = new SeededRandom(seed);
         Plan = ControlPlan.Generate(_random) with { HasWorkflows = seed % 3 == 2, HasBorrowers = seed % 4 == 3 };
+        Plan = Plan with { LateFeatures = LateFeatures.Generate(seed, Plan.FaultDuration) };
         _pipeline = new ApiPipeline(
             _store, KindTable.Served, _time, new SeededIds(_random), _nodeLoss, NullLogger.Instance);
         _api = new InProcessClient(_pipeline);
@@ -148,6 +149,7 @@ internal sealed class ControlWorld
         {
             await new Bootstrap(_pipeline, static () => "", new(), NullLogger.Instance)
                 .RunAsync(CancellationToken.None);
+            await Plan.LateFeatures.RemoveAsync(_api);
             foreach (var machine in _machines) machine.Start();
             Lead();
             Task EvictAsync(ResourceKey pod) =>
@@ -160,6 +162,7 @@ internal sealed class ControlWorld
                     _worked, new BorrowerTenant(_api, _machines, _time, _random).WorkAsync(Plan.FaultDuration));
             }
 
+            _worked = Task.WhenAll(_worked, Plan.LateFeatures.EnableLaterAsync(_api, _time, Log));
             _faults = InjectFaultsAsync();
             if (_silence is not null) _faults = Task.WhenAll(_faults, _silence.FollowAsync(_faults));
             if (!Plan.HasFramework) return;

@@ -29,6 +29,8 @@ public sealed class ServerFixture : IAsyncLifetime
 
     public LocalStore Store { get; } = new();
 
+    public ApiServerOptions StartOptions { get; init; } = Options();
+
     public ApiServerHost Host { get; private set; } = null!;
 
     public HttpClient Admin { get; private set; } = null!;
@@ -37,7 +39,7 @@ public sealed class ServerFixture : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        Host = await ApiServerHost.StartAsync(Options(), Store, CancellationToken.None);
+        Host = await ApiServerHost.StartAsync(StartOptions, Store, CancellationToken.None);
         await Host.Ready.WaitAsync(Deadline);
         Admin = Client(AdminToken);
     }

@@ -19,12 +19,16 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Apps;
 
-/// <summary>Compares today's formats with what <c>tests/releases/write-apps</c> has recorded of 0.4's binary.</summary>
-public sealed class AppFormatTests
+public sealed class AppFormatOf04Tests() : AppFormatTests("7fefa6d0", hasShortDrain: true);
+
+public sealed class AppFormatOf05Tests() : AppFormatTests("3dc7477c", hasShortDrain: false);
+
+/// <summary>Compares today's formats with what <c>tests/releases/write-apps</c> has recorded of a release.</summary>
+public abstract class AppFormatTests(string commit, bool hasShortDrain)
 {
     private const string Inputs = "tests/releases/apps";
 
-    private readonly JsonNode _golden = JsonNode.Parse(Repository.Read($"{Inputs}/7fefa6d0.json"))!;
+    private readonly JsonNode _golden = JsonNode.Parse(Repository.Read($"{Inputs}/{commit}.json"))!;
     private readonly ControllerStage _stage = new(TimeProvider.System);
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
@@ -45,8 +49,12 @@ public sealed class AppFormatTests
 
         // Only the delay before SIGTERM is longer for a new app.
         var web = objects.Single(one => one.Text("metadata", "name") == "shop-web").Object("spec", "template", "spec");
-        web!.Remove("terminationGracePeriodSeconds");
-        web.Items("containers").Single().Object("lifecycle", "preStop", "sleep")!["seconds"] = 3;
+        if (hasShortDrain)
+        {
+            web!.Remove("terminationGracePeriodSeconds");
+            web.Items("containers").Single().Object("lifecycle", "preStop", "sleep")!["seconds"] = 3;
+        }
+
         Assert.Equal(_golden.Items("dryRun").Select(WithoutScripts), objects.Select(WithoutScripts));
 
         // A new database has today's scripts, with their variables and their revision.
@@ -98,7 +106,13 @@ public sealed class AppFormatTests
         var app = ReleaseOf("default", 2).Version with { Settings = ReadInput("v2").Settings, CheckedHost = "c.test" };
         var databases = AppDatabase.AllOf(app);
         Assert.Equal(["shop-postgres", "shop-redis"], databases.Select(database => database.Name));
-        foreach (var database in databases) AssertSameSpec("StatefulSet", database.Name, database.StatefulSetOf);
+        foreach (var database in databases)
+        {
+            // The record of 0.4 has no claims, which had none of the annotations that matter here.
+            var claim = _golden.Items("stored").FirstOrDefault(item => item.Text("metadata", "name") == database.Claim);
+            AssertSameSpec("StatefulSet", database.Name, database.On(claim ?? []).StatefulSetOf);
+        }
+
         AssertSameSpec("Deployment", "shop-web", stored => app.DeploymentOf("web", stored));
 
         void AssertSameSpec(string kind, string name, Func<JsonObject, JsonObject> update)
@@ -211,7 +225,7 @@ public sealed class AppFormatTests
         {
             if (key.Resource == Deployment.Resource) _stage.Run("wait 0");
 
-            // Release 0.4 neither writes nor reads records on these.
+            // write-apps does not watch these.
             if (key.Resource.Plural == "cronjobs") return;
             var annotations = _stage.Api.Find(key)?.ToDocument().Object("metadata", "annotations");
             foreach (var name in (string[])[UndoRecord.Annotation, PendingRecord.Annotation])

@@ -15,6 +15,7 @@ using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
+using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Controllers.Ingresses;
 using ControlPlane.Harness;
@@ -235,9 +236,7 @@ public sealed class AppReleaserTests
 
         var before = Specs();
         var old = (await app.Releaser.Store.CurrentAsync(Stop)).Version;
-
-        // A deploy knows only the directory, not the app's age.
-        var request = new ReleaseRequest(old with { HasLegacyDefaults = false }, [], "", Migrates: false);
+        var request = new ReleaseRequest(old, [], "", Migrates: false);
         await app.Releaser.ReleaseAsync(() => Task.FromResult(request), Stop);
         Assert.Equal(
             [
@@ -257,7 +256,7 @@ public sealed class AppReleaserTests
         // Pods that each release creates anew keep the old defaults too, unlike those of a new app.
         var next = (await app.Releaser.Store.CurrentAsync(Stop)).Version;
         Assert.DoesNotMatch("enableServiceLinks|\"PORT\"", next.ReleaseJob(TimeSpan.Zero).ToJsonString());
-        var ofNewApp = request.Version.ReleaseJob(TimeSpan.Zero).ToJsonString();
+        var ofNewApp = old.WithDefaults(DefaultsTable.Newest).ReleaseJob(TimeSpan.Zero).ToJsonString();
         Assert.Matches("\"PORT\".*\"enableServiceLinks\":false", ofNewApp);
 
         List<string> Specs() =>

@@ -3,14 +3,16 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Deploying;
-using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Databases.Engines;
 using ControlPlane.Platform;
+using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Apps;
@@ -41,6 +43,10 @@ public sealed class AppServicesTests : IDisposable
     [InlineData("databases: {redis: {version: 7, superuser: true}}", "databases.redis.superuser is unknown")]
     [InlineData("databases: {postgres: {version: 17, extensions: [a b]}}", "databases.postgres.extensions is")]
     [InlineData("databases: {postgres: {version: 17, extra: [import_1]}}", "databases.postgres.extra is")]
+    [InlineData("databases: {postgres: {version: 17, parameters: {fsync: off}}}", "parameters.fsync is reserved")]
+    [InlineData("databases: {postgres: {version: 17, parameters: {a: [1]}}}", "databases.postgres.parameters is")]
+    [InlineData("databases: {postgres: {server: orders}}", "must be a name such as orders-postgres")]
+    [InlineData("databases: {redis: {server: a-redis, version: 8}}", "databases.redis.version excludes server")]
     [InlineData("schedules: {a: {command: x}}", "schedules.a.schedule is null; it must be a cron expression")]
     [InlineData("schedules: {a: {command: x, schedule: 0 0 30 2 *}}", "schedules.a.schedule is \"0 0 30 2 *\"")]
     [InlineData("schedules: {a: {schedule: '@daily'}}", "schedules.a.command is null")]
@@ -96,6 +102,20 @@ public sealed class AppServicesTests : IDisposable
     }
 
     [Theory]
+    [InlineData("shop-postgres", "version: 17", "a manifest has the settings")]
+    [InlineData("orders-postgres", "server: orders-postgres", "add {app: shop} to its spec.clients")]
+    [InlineData("orders-postgres", "server: other-postgres", "has no databaseserver/other-postgres")]
+    public async Task A_deploy_does_not_take_the_database_of_a_manifest(string name, string entry, string message)
+    {
+        _api.VersionFloor = 7;
+        _api.Create(DatabaseServer.Resource, TestPipeline.Parse(
+            $"metadata: {{name: {name}, namespace: default}}, spec: {{engine: postgres, version: 17}}"));
+        var error = await Assert.ThrowsAsync<UserException>(
+            () => DatabaseProvisioner.ValidateAsync(Store, App($"databases: {{postgres: {{{entry}}}}}"), [], Stop));
+        Assert.Contains(message, error.Message);
+    }
+
+    [Theory]
     [InlineData("", Postgres, 1)]
     [InlineData(Postgres, "", 0)]
     public void A_rollback_keeps_the_current_database_and_URL(string earlier, string current, int count)
@@ -145,18 +165,18 @@ public sealed class AppServicesTests : IDisposable
         File.WriteAllText(Path.Combine(Directory.CreateDirectory($"{_root}/config").FullName, "database.yml"),
             $"production:\r\n  primary: &p\n#   url: x\n\n  cache:\n    {line}\n  queue: # jobs\ntest:\n  cable:\n");
         var database = AppDatabase.AllOf(App(Postgres))[0];
-        Assert.Equal(expected, string.Join(' ', database.On(database.NewClaim()).Extra));
+        Assert.Equal(expected, string.Join(' ', database.On(database.Objects.NewClaim()).Extra));
         Assert.Empty(database.On([]).Extra);
     }
 
     [Fact]
     public void A_databases_setting_overwrites_a_users_edit_only_when_it_changes()
     {
-        var set = AppDatabase.AllOf(App(Postgres))[0].StatefulSetOf(null);
+        var set = AppDatabase.AllOf(App(Postgres))[0].Objects.StatefulSetOf(null);
         var container = set.Items("spec", "template", "spec", "containers").Single();
         Assert.Equal("postgres:17", container.Text("image"));
         container["image"] = "postgres:17.2";
-        AppDatabase.AllOf(App("databases: {postgres: {version: '17', memory: 1Gi}}"))[0].StatefulSetOf(set);
+        AppDatabase.AllOf(App("databases: {postgres: {version: '17', memory: 1Gi}}"))[0].Objects.StatefulSetOf(set);
         Assert.Equal("postgres:17.2", container.Text("image"));
         Assert.Equal("1Gi", container.Text("resources", "limits", "memory"));
     }
@@ -167,11 +187,7 @@ public sealed class AppServicesTests : IDisposable
         var app = App("schedules: {clean: {schedule: '@daily', command: tidy}}\nprocesses: {clean: {memory: 1Gi}}");
         await CommitAsync(app);
         await ScheduleWriter.SyncAsync(Store, app, TerminalWriter.Null, Stop);
-        await Store.WriteAsync(Store.KeyOf(CronJob.Resource, "shop-clean"), old =>
-        {
-            old!["spec"]!["suspend"] = true;
-            return old;
-        }, Stop);
+        await ScheduleWriter.SuspendAsync(Store, app, "clean", isSuspended: true, TerminalWriter.Null, Stop);
 
         await ScheduleWriter.SyncAsync(Store, app with { Image = "next" }, TerminalWriter.Null, Stop);
         var spec = Assert.Single(_api.All(CronJob.Resource)).ToDocument()["spec"];

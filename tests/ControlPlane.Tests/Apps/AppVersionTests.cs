@@ -1,8 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Controllers.Acme;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Apps;
@@ -62,7 +62,7 @@ public sealed class AppVersionTests
     public void The_URL_is_HTTPS_once_its_host_has_a_certificate(string host, string certified, string scheme)
     {
         var ingress = (App("a") with { Host = host }).IngressOf(null);
-        ingress.Metadata().ObjectOrNew("annotations")[CertifiedHosts.Annotation] = certified;
+        ingress.Metadata().ObjectOrNew("annotations")[HostAnnotations.Certified] = certified;
         ingress["status"] = JsonNode.Parse("""{"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}""");
         Assert.Equal($"{scheme}://{host}/", AppAddress.UrlOf(ingress)?.Url.AbsoluteUri);
     }

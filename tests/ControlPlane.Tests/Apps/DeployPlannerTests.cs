@@ -9,10 +9,11 @@ using ControlPlane.Platform;
 namespace ControlPlane.Tests.Apps;
 
 /// <summary>Directories are written as <c>NAME=CONTENT|NAME</c>.</summary>
-public sealed class DeployPlannerTests : IDisposable
+public sealed partial class DeployPlannerTests : IDisposable
 {
     private const string Express = """package.json={"scripts": {"start": "node ."}}""";
     private const string Django = "manage.py=setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings') django";
+    private const string Bundled = """package.json={"scripts": {"build": "vite build"}}""";
     private const string WebSdk = "Microsoft.NET.Sdk.Web <TargetFramework>net8.0<";
 
     private readonly Scratch _scratch = new();
@@ -26,6 +27,7 @@ public sealed class DeployPlannerTests : IDisposable
     [InlineData($"{Django}|pyproject.toml|uv.lock", "python:3", "uv sync", "gunicorn")]
     [InlineData("pyproject.toml|package.json|Procfile=web: python3 a.py", "python:3", "pip_install .", "a.py")]
     [InlineData("Gemfile=ruby '3.3.1'|bin/rails|config/application.rb|Dockerfile", "ruby:3.3.1", "assets", "rails")]
+    [InlineData("Gemfile=ruby '>= 2.5.0', \"< 3.2.0\", engine: 'ruby'|config.ru", "ruby:3.1", "bundle", "rackup")]
     [InlineData("Gemfile|package.json|Procfile=web: bundle exec puma", "ruby:latest", "bundle install", "puma")]
     [InlineData($"{Express}|pnpm-lock.yaml=lockfileVersion: '6.0'|.nvmrc=22", "node:22", "pnpm@8", "pnpm start")]
     [InlineData("""package.json={"packageManager": "yarn@4.1.0+sha1.0"}|server.js""",
@@ -74,12 +76,18 @@ public sealed class DeployPlannerTests : IDisposable
     [InlineData("astro dev", "astro", "--port $PORT --etag")]
     [InlineData("astro dev", "@astrojs/node", "entry.mjs")]
     [InlineData("next", "next", "next start")]
+    [InlineData("npx @11ty/eleventy --quiet --serve", "@11ty/eleventy", "sirv")]
+    [InlineData("npx -y vite@5.1  preview", "vite", "sirv")]
+    [InlineData("./node_modules/.bin/ng s", "@angular/cli", "sirv")]
+    [InlineData("node node_modules/next/dist/bin/next dev", "next", "next start")]
+    [InlineData("node server/next.js", "next", "npm start")]
+    [InlineData("nest start", "@nestjs/core", "npm run start:prod")]
     [InlineData("next start", "next", "npm start")]
     [InlineData("vite build && node server.js", "vite", "npm start")]
     public void Only_a_new_app_gets_its_build_in_place_of_a_development_server(string start, string uses, string web)
     {
         var files = $$"""
-            package.json={"scripts": {"start": "{{start}}", "dev": "vite --host", "build": "x"},
+            package.json={"scripts": {"start": "{{start}}", "dev": "vite --host", "build": "x", "start:prod": "x"},
                           "dependencies": {"{{uses}}": "1"} }
             """;
         Assert.Contains(web, Plan(files).Processes[Procfile.Web]);
@@ -102,12 +110,121 @@ public sealed class DeployPlannerTests : IDisposable
     [InlineData("pnpm-workspace.yaml=packages:\r\n  # all\r\n  - 'apps/*'\r\n  - libs/*/*\r\n", "shared")]
     [InlineData("""package.json={"workspaces": ["apps/*", "!apps/api"]}|yarn.lock""", null)]
     [InlineData("package.json={}|yarn.lock", null)]
+    [InlineData("""package.json={"config": {"workspaces": ["apps/*"]}}|yarn.lock""", null)]
+    [InlineData("pnpm-workspace.yaml={'packages': [apps/*, libs/**]}|libs/c/package.json={{name}}", "shared")]
     public void A_workspace_member_lacks_its_siblings_and_the_lock_file(string root, string? missing)
     {
         Write(root);
-        Write("""apps/api/package.json={"dependencies": {"shared": "*"}}|libs/a/b/package.json={"name": "shared"}""");
+        Write("""apps/api/package.json={"dependencies": {"shared": "*"}}""");
+        Write("""libs/a/b/package.json={"author": {"name": "A"}, "name": "shared"}""");
         var workspace = Workspace.Around(_scratch["apps/api"], AppStack.Node);
         Assert.Equal(missing, workspace?.Sibling ?? workspace?.LockFile);
+    }
+
+    [Theory]
+    [InlineData("[tool.uv.workspace]\nmembers = [\n  'api', # [x]\n]", "shared = { workspace = true }", "shared")]
+    [InlineData("[tool.uv]\nworkspace = { members = ['*'] }", "'shared'.workspace = true", "shared")]
+    [InlineData("tool.uv.workspace.members = ['*']", "shared = [{ marker = 'x', workspace = true }]", "shared")]
+    [InlineData("tool.uv.workspace.members = ['*']", "shared = { index = 'own' }", "uv.lock")]
+    [InlineData("[tool.uv.workspace]\nmembers = ['*']\nexclude = ['api']", "", null)]
+    [InlineData("[tool.uv.workspace]\n[tool.other]\nmembers = ['*']", "", null)]
+    public void A_workspace_of_uv_is_found_in_any_spelling(string root, string source, string? missing)
+    {
+        Write($"uv.lock|pyproject.toml={root}|api/pyproject.toml=[tool.uv.sources]\n{source}");
+        var workspace = Workspace.Around(_scratch["api"], AppStack.Python);
+        Assert.Equal(missing, workspace?.Sibling ?? workspace?.LockFile);
+    }
+
+    [Theory]
+    [InlineData("pyproject.toml=[tool.mypy]\npython = '3.8'\n[project]\n  'requires-python' = '==3.12.*'")]
+    [InlineData("pyproject.toml=\uFEFFa = '''\r\npython = '2''''\r\ntool.poetry.dependencies.python = '~3.12'")]
+    [InlineData("Pipfile=[[source]]\na = 1\n[source.b]\n[[source]]\n[requires]\npython_version = \"3.1\\u0032\"")]
+    public void Only_its_own_key_chooses_the_version_of_Python(string file) =>
+        Assert.Equal("python:3.12", FromOf(Plan($"{Django}|{file}")));
+
+    [Theory]
+    [InlineData("name = ", "{{ name }}")]
+    [InlineData("a = ", "[")]
+    [InlineData("a = ", "{b=")]
+    [InlineData("a", ".a")]
+    public void An_invalid_or_too_deep_TOML_file_is_named_and_does_not_stop_a_deploy(string start, string repeated)
+    {
+        var line = start + string.Concat(Enumerable.Repeat(repeated, 2000));
+        var plan = Plan($"{Django}|requirements.txt|pyproject.toml=[project]\n{line} = 1");
+        Assert.Matches("^ignoring pyproject.toml(:2)?: ", plan.Warnings[0]);
+    }
+
+    [Fact]
+    public void An_app_keeps_adopted_defaults_without_the_line()
+    {
+        var adopted = Plan($"{Express}|Appfile.yaml=defaults: 0.5", FlagsOfV03("node:lts-slim"));
+        Assert.Equal("node:lts", FromOf(adopted));
+        Assert.Equal("node:lts", FromOf(Plan("Appfile.yaml", adopted.Flags)));
+    }
+
+    [Theory]
+    [InlineData("index.html", "api/db.php")]
+    [InlineData("public/index.html", "public/DB.PHP")]
+    [InlineData("index.html", "api/db.php_old.2")]
+    [InlineData("index.html", "api/Orders.asmx")]
+    [InlineData("index.html", "vendor/.old/db.php.bak")]
+    [InlineData("Procfile=web: python3 -m http.server -d httpd", "httpd/cgi-bin/a.php")]
+    [InlineData(Bundled, "public/mail.phtml")]
+    [InlineData("Procfile=web: python3 -m http.server -d www", "www/a/login.aspx")]
+    [InlineData("""package.json={"scripts": {"start": "npm run a", "a": "x && serve www"}}""", "www/db.php")]
+    public void A_site_serves_a_server_page_only_if_it_is_included(string files, string page)
+    {
+        Assert.Contains($"the source of {page};", Assert.Throws<UserException>(() => Guard($"{files}|{page}")).Message);
+        Assert.Empty(Guard($"Appfile.yaml=include: [{page}]").Warnings);
+    }
+
+    [Theory]
+    [InlineData("public/index.html|api/db.php", "^$")]
+    [InlineData("index.html|cgi-bin/a.php|a.php.html|a.php.txt", "^$")]
+    [InlineData("index.html|node_modules/a/b.php", "^any visitor can download node_modules/a/b.php;")]
+    [InlineData("index.html|api/db.php|Procfile=web: php -S 0:$PORT", "^$")]
+    [InlineData("index.html|examples/a.py", "^any visitor can download examples/a.py;")]
+    public void Other_code_does_not_stop_a_deploy(string files, string warning) =>
+        Assert.Matches(warning, string.Concat(Guard(files).Warnings));
+
+    [Fact]
+    public void A_link_does_not_hide_a_server_page()
+    {
+        Write("public/index.html");
+        File.CreateSymbolicLink(_scratch["public/up"], "..");
+        Assert.Contains("api/db.php", Assert.Throws<UserException>(() => Guard("api/db.php")).Message);
+    }
+
+    [Theory]
+    [InlineData("api/db.php", 1)]
+    [InlineData("index.html", 0)]
+    public async Task A_build_fails_if_it_copies_a_server_page_into_the_site(string file, int exitCode)
+    {
+        var check = Guard(Bundled).BuildScript.Replace(((LayerPlan)Plan(Bundled)).BuildScript, "");
+        Write($"{NodeRecipe.SiteLink}/{file}");
+        var run = await BinaryProcess.RunAsync("sh", _scratch.DirectoryPath, null, ["-ec", check.Replace("/app", ".")]);
+        Assert.Equal(exitCode, run.ExitCode);
+    }
+
+    [Theory]
+    [InlineData("composer.json")]
+    [InlineData("mix.exs|Procfile=web: mix phx.server")]
+    public void A_language_without_a_recipe_needs_its_Dockerfile_unless_the_app_is_built_as_Node(string files)
+    {
+        var existing = Plan(Bundled).Flags;
+        Assert.Contains("add a Dockerfile", Assert.Throws<InputException>(() => Plan(files)).Message);
+        Assert.IsType<DockerfilePlan>(Plan("Dockerfile"));
+        Assert.Equal("node:lts", FromOf(Plan(files, existing)));
+        Assert.Equal("node:lts", FromOf(Plan("Procfile=web: node a.js")));
+    }
+
+    [Theory]
+    [InlineData("""{"scripts": {"build": "x"}, "devDependencies": {"@sveltejs/kit": "2"}}""", "needs a server")]
+    [InlineData("""{"scripts": {"start": "npx vite@5"}}""", "runs a development server")]
+    public void What_only_the_newest_defaults_reject_is_a_warning_with_older_ones(string package, string message)
+    {
+        Assert.Contains(message, Assert.Throws<InputException>(() => Plan($"package.json={package}")).Message);
+        Assert.Contains(message, Assert.Single(Plan("Appfile.yaml=defaults: 0.5").Warnings));
     }
 
     [Fact]
@@ -116,6 +233,28 @@ public sealed class DeployPlannerTests : IDisposable
         Write(".env=A='it'\\''s'\n\nB='a'\"'\"'\nb' # c\nC=y\t# note");
         Assert.Equal(["it's", "a'\nb", "y"], EnvFile.Read(_scratch[".env"]).Select(variable => variable.Value));
     }
+
+    [Theory]
+    [InlineData("web: cd Shop/bin/publish/; ./Shop --urls http://*:$PORT", true, "^$")]
+    [InlineData("web: dotnet /app/Shop/bin/publish/Shop.dll", true, "^$")]
+    [InlineData("release: ./Shop/bin/publish/efbundle", true, "does not write ./Shop/bin/publish/efbundle")]
+    [InlineData("worker: Jobs/bin/publish/Jobs", false, "does not write Jobs/bin/publish/Jobs")]
+    [InlineData("web: Shop/bin/publish/Shop|Shop/bin/publish/Shop", false, "does not write Shop/bin/publish/Shop")]
+    public void A_path_in_bin_publish_is_built_or_draws_a_warning(string procfile, bool isLinked, string warning)
+    {
+        var plan = Assert.IsType<LayerPlan>(Plan($"Shop/Shop.csproj={WebSdk}|Procfile={procfile}"));
+        Assert.Equal(isLinked, plan.BuildScript.EndsWith("ln -s /app/out ./Shop/bin/publish"));
+        Assert.Matches(warning, string.Concat(plan.Warnings));
+    }
+
+    [Theory]
+    [InlineData("go.mod|Procfile=web: nodemon --exec go run .", "^web: the base image has no nodemon")]
+    [InlineData($"{Express}|Procfile=web: npm start\nrelease: java -jar a.jar", "^release: the base image has no java")]
+    [InlineData($"{Express}|Procfile=web: npm start\nworker: python3 a.py", "^$")]
+    [InlineData("""package.json={"scripts": {"start": "ng serve"}}|Procfile=web: npm start""", "development server")]
+    [InlineData($"A.csproj={WebSdk} <Exec Command=\"dotnet ef migrations bundle", "runs dotnet ef")]
+    public void A_command_that_is_unfit_for_the_image_draws_a_warning(string files, string warning) =>
+        Assert.Matches(warning, string.Concat(Plan(files).Warnings));
 
     [Fact]
     public void Ignored_project_files_are_named()
@@ -128,7 +267,7 @@ public sealed class DeployPlannerTests : IDisposable
     [Theory]
     [InlineData("index.html|index.php", "no start command was detected")]
     [InlineData("""requirements.txt|index.html|package.json={"scripts": {"build": "x"}}""", "no start command")]
-    [InlineData("pom.xml|Procfile=web: java -jar a.jar", "no default image for this project (pom.xml)")]
+    [InlineData("mix.exs|Procfile=web: mix phx.server", "no default image for this project (mix.exs)")]
     [InlineData("Appfile.yaml=build: {dockerfile: missing}", "build.dockerfile is \"missing\"")]
     public void A_directory_without_a_method_is_rejected(string files, string message) =>
         Assert.Contains(message, Assert.Throws<InputException>(() => Plan(files)).Message);
@@ -255,6 +394,17 @@ public sealed class DeployPlannerTests : IDisposable
     private static Dictionary<string, string> FlagsOfV03(string image) =>
         new() { ["controlplane.dev/deploy-from"] = image };
 
+    private static AppDefaults DefaultsOf(Dictionary<string, string>? stored) => stored is null
+        ? DefaultsTable.Newest
+        : DefaultsTable.Find(stored.GetValueOrDefault(DefaultsMarkers.Flag, "0.4"))!;
+
+    private LayerPlan Guard(string files)
+    {
+        var plan = Assert.IsType<LayerPlan>(Plan(files));
+        var root = _scratch.DirectoryPath;
+        return ServedSources.Guard(plan, root, AppFiles.List(root, Stop), Appfile.Read(root, []));
+    }
+
     private DeployPlan Plan(string files, Dictionary<string, string>? stored = null, string? from = null)
     {
         Write(files);
@@ -263,7 +413,7 @@ public sealed class DeployPlannerTests : IDisposable
         var settings = Appfile.Read(directory, processes.Keys);
         var project = new Project(directory, AppFiles.List(directory, Stop))
         {
-            HasDefaultsOfV04 = DeployFlags.HasDefaultsOfV04(stored ?? []),
+            Defaults = settings.Defaults ?? DefaultsOf(stored),
         };
         var request = new DeployRequest(directory) { From = from };
         return new DeployPlanner(request, project, processes, settings) { Stored = stored ?? [] }.Plan();

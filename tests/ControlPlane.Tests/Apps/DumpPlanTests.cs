@@ -30,9 +30,29 @@ public sealed class DumpPlanTests
             ALTER ROLE u7 IN DATABASE "my db" SET search_path TO 'a';
             GRANT CONNECT ON DATABASE "my db" TO "o'neil";
             """);
-        Assert.Equal(["uuid-ossp"], plan.Extensions);
-        Assert.Matches("(?s)'create role \"o''neil\"'.*schema if not exists \"heroku_ext\"", plan.Before());
+        Assert.Matches("(?s)'create role \"o''neil\"'.*schema \"heroku_ext\" auth.*\"uuid-ossp\"", plan.Before());
         Assert.Matches("(?s)ROLE app IN DATABASE next SET.*ON DATABASE next TO", plan.After("next"));
+    }
+
+    [Theory]
+    [InlineData("LOCALE = 'C.UTF-8'", "")]
+    [InlineData("LC_COLLATE = 'C' LC_CTYPE = 'C.utf8'", "")]
+    [InlineData("LOCALE_PROVIDER = builtin LOCALE = 'en_US.UTF-8' BUILTIN_LOCALE = 'C.UTF-8'", "")]
+    [InlineData("LOCALE = 'C'", "C")]
+    [InlineData("LOCALE_PROVIDER = libc LOCALE = 'en_US.UTF-8'", "en_US.UTF-8")]
+    public void An_order_by_code_point_no_longer_needs_the_C_library(string options, string locale)
+    {
+        using var script = new MemoryStream(Encoding.UTF8.GetBytes($"CREATE DATABASE a WITH {options};"));
+        Assert.Equal(locale, DumpPlan.Of(script, isArchive: true, isGenerated: true).Locale);
+    }
+
+    [Fact]
+    public void The_superuser_creates_only_those_extensions_of_a_handwritten_script_that_need_nothing_from_it()
+    {
+        using var script = new MemoryStream("create extension postgis; create extension citext schema a;"u8.ToArray());
+        var plan = DumpPlan.Of(script, isArchive: false, isGenerated: false);
+        Assert.Equal("create extension if not exists postgis schema \"public\" cascade;\n", plan.Before());
+        Assert.Equal(["citext"], plan.Extensions);
     }
 
     [Fact]

@@ -38,10 +38,10 @@ public sealed class PushGuardTests
         var stop = TestContext.Current.CancellationToken;
         var fix = await BinaryProcess.RunAsync("sh", scratch.DirectoryPath, null, ["-ec", Clones]);
         var flags = new Dictionary<string, string> { [DeployFlags.Commit] = fix.Output.Trim() };
-        if (isNewApp) flags[DeployFlags.Defaults] = DeployFlags.CurrentDefaults;
         var version = new AppVersion("shop", "default", "image", new Dictionary<string, string>(), 80)
         {
             Flags = flags,
+            Defaults = isNewApp ? DefaultsTable.Newest : DefaultsTable.Find("0.4")!,
             Settings = new(new JsonObject { ["fastForwardOnly"] = setting }),
         };
         var commit = await new GitRepository(scratch[clone]).ResolveAsync(revision, stop);

@@ -84,6 +84,29 @@ public sealed partial class MarkdownTests
         });
     }
 
+    // End-to-end tests run these files, and ManualTests the README's commands.
+    [Theory]
+    [InlineData("yaml", "manifests/templates/databaseserver.yaml")]
+    [InlineData("csharp", "samples/website.cs")]
+    public void An_example_of_the_readme_is_a_part_of_a_tested_file(string language, string path)
+    {
+        var blocks = CodeBlock().Matches(Repository.Read("README.md")).Select(match => match.Value);
+        var example = Assert.Single(blocks, block => block.StartsWith($"```{language}\n"));
+        var lines = example.Split('\n')[1..^1].Where(line => !line.Contains('…'));
+        var source = Repository.Read(path);
+        Assert.All(lines, line => Assert.Contains($"{line}\n", source));
+    }
+
+    [Fact]
+    public void The_page_of_limits_links_those_of_every_guide()
+    {
+        var index = Repository.Read("docs/reference/limits.md");
+        var pages = Repository.Files("docs/guides", ".md").Concat(Repository.Files("docs/operations", ".md"))
+            .Where(page => Repository.Read(page).Contains("\n## Limits\n")).ToList();
+        Assert.NotEmpty(pages);
+        Assert.All(pages, page => Assert.Contains($"/{Path.GetFileName(page)}#limits)", index));
+    }
+
     private static IEnumerable<string> BrokenLinks(string path, string markdown) =>
         Link().Matches(CodeSpan().Replace(CodeBlock().Replace(markdown, ""), ""))
             .Select(link => link.Groups["target"].Value)

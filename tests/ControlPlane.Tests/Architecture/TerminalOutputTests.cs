@@ -33,6 +33,6 @@ public sealed partial class TerminalOutputTests
     }
 
     [GeneratedRegex(@"\bConsole\.(Out|Error|Write|WriteLine|OpenStandardOutput|OpenStandardError)\b"
-        + @"|\bUnescaped\b(?!\()|\bAppendLiteral\(|\bInvocationConfiguration\b")]
+        + @"|\bUnescaped\b(?!\()|\.WriteLog\(|\bAppendLiteral\(|\bInvocationConfiguration\b")]
     private static partial Regex Bypass();
 }

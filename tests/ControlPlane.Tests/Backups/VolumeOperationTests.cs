@@ -6,9 +6,11 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.PriorityClasses;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Harness;
 using ControlPlane.Platform;
@@ -144,14 +146,54 @@ public sealed class VolumeOperationTests : IDisposable
         }), "pod late started during the backup");
     }
 
+    // Pod "other" runs on node b, with 1 of its 2 CPUs and port 80.
+    [Theory]
+    [InlineData(1, "nodeSelector: {host: c}", "", "selector")]
+    [InlineData(1, "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: "
+        + "[{labelSelector: {}, topologyKey: host}]}}", "", "anti-affinity")]
+    [InlineData(1, "topologySpreadConstraints: [{maxSkew: 1, topologyKey: host, whenUnsatisfiable: DoNotSchedule, "
+        + "labelSelector: {matchLabels: {app: db}}}]", "", "spread")]
+    [InlineData(1, "", "ports: [{containerPort: 80, hostPort: 80}]", "free ports")]
+    [InlineData(1, "", "resources: {requests: {cpu: '2'}}", "db-0: Insufficient cpu")]
+    [InlineData(2, "", "resources: {requests: {cpu: '1'}}", "db-1: Insufficient cpu")]
+    [InlineData(1, "priorityClassName: high", "resources: {requests: {cpu: '2'}}", null)]
+    public async Task A_copy_goes_only_where_the_scheduler_admits_its_pods(
+        int count, string ofPod, string ofContainer, string? obstacle)
+    {
+        foreach (var name in "abc") CreateNode($"{name}");
+        _api.Create(PriorityClass.Resource,
+            Yaml("{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}, value: 5}"));
+        CreateNode("tainted", """{"taints": [{"key": "gpu", "effect": "NoSchedule"}]}""");
+        CreatePod("other", "nodeName: b",
+            "resources: {requests: {cpu: '1'}}, ports: [{containerPort: 80, hostPort: 80}]");
+        const string Mounted = "nodeName: a, volumes: [{name: d, persistentVolumeClaim: {claimName: data}}]";
+        for (var i = 0; i < count; i++) CreatePod($"db-{i}", $"{Mounted}, {ofPod}", ofContainer);
+
+        var placement = new CopyPlacement(NewOperation(), "data");
+        Assert.Equal("c", (await placement.ChooseAsync(null, excluded: "a")).Metadata.Name);
+        Assert.Equal("a", (await placement.ChooseAsync("a", preferred: "a")).Metadata.Name);
+        await FailsAsync(placement.ChooseAsync("tainted"), "could not follow it: on tainted, pod db-0");
+        var move = placement.ChooseAsync("b", excluded: "a");
+        if (obstacle is null) Assert.Equal("b", (await move).Metadata.Name);
+        else await FailsAsync(move, obstacle);
+
+        // The pods are not ready, so a restore does not need the capacity.
+        var restore = placement.ChooseAsync("b");
+        if (ofContainer.Contains("cpu")) Assert.Equal("b", (await restore).Metadata.Name);
+        else await FailsAsync(restore, obstacle!);
+
+        void CreatePod(string name, string spec, string container) => _api.Create(Pod.Resource, Yaml($$"""
+            apiVersion: v1
+            kind: Pod
+            metadata: {name: {{name}}, labels: {app: db} }
+            spec: {containers: [{name: c, image: i, {{container}} }], {{spec}} }
+            """));
+    }
+
     [Fact]
     public async Task A_copy_goes_where_the_pod_can_follow()
     {
-        foreach (var name in "abc")
-        {
-            Create(Node.Resource, $"{name}", "{}", """{"conditions": [{"type": "Ready", "status": "True"}]}""");
-        }
-
+        foreach (var name in "abc") CreateNode($"{name}");
         var wal = Create(PersistentVolumeClaim.Resource, "wal",
             """{"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}""");
         var volume = _api.Create(PersistentVolume.Resource,
@@ -226,6 +268,13 @@ public sealed class VolumeOperationTests : IDisposable
         return (stored, files);
     }
 
+    private void CreateNode(string name, string spec = "{}")
+    {
+        var node = Create(Node.Resource, name, spec,
+            """{"allocatable": {"cpu": "2", "pods": "9"}, "conditions": [{"type": "Ready", "status": "True"}]}""");
+        _api.Patch(node.Key, Parse($$"""{"metadata": {"labels": {"host": "{{name}}"} } }"""));
+    }
+
     private VolumeOperation NewOperation() => new(Backup("b"), _api, TimeProvider.System, Stop);
 
     private ResourceObject Backup(string name, string status = "null") =>
@@ -241,4 +290,6 @@ public sealed class VolumeOperationTests : IDisposable
         Assert.Contains(cause, (await Assert.ThrowsAsync<VolumeCopyException>(() => task)).Message);
 
     private static JsonObject Parse(string json) => JsonNode.Parse(json)!.AsObject();
+
+    private static JsonObject Yaml(string text) => YamlDocuments.Read(text, "test")[0].Root.DeepClone().AsObject();
 }

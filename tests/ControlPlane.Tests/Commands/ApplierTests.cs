@@ -41,6 +41,19 @@ public sealed class ApplierTests : IDisposable
     }
 
     [Fact]
+    public async Task A_patch_outlasts_the_status_writes_of_a_rollout()
+    {
+        for (var version = 1; version <= 8; version++)
+        {
+            _servers.Respond("s", HttpStatusCode.OK, Stored(1, version));
+            _servers.Respond("s", HttpStatusCode.Conflict, Conflict);
+        }
+
+        _servers.Respond("s", HttpStatusCode.OK, Stored(1, 9)).Respond("s", HttpStatusCode.OK, Stored(2, 10));
+        Assert.Equal("job.batch/pi configured", (await ApplyAsync(Yaml)).ToString());
+    }
+
+    [Fact]
     public async Task A_patch_carries_its_resourceVersion_and_is_recomputed_after_a_conflict()
     {
         _servers.Respond("s", HttpStatusCode.OK, Stored(1, 7)).Respond("s", HttpStatusCode.Conflict, Conflict)

@@ -23,6 +23,24 @@ public sealed class CliReferenceTests
         The exit code is 0 on success, 1 if the command failed or was rejected, 2 for an invalid command line, and 130
         after Ctrl-C interrupted the command.
 
+        ## Flags and input
+
+        | Subject | Rule |
+        |---|---|
+        | Switches | As in kubectl, `--wait=false`, `=0`, `=true` and `=1` work. Any other value is an error |
+        | `--dry-run` | Also takes `=server`, `=client` and `=none`. `client` means the same as `server` |
+        | `--since`, `--until`, `--time` | An age (`10m`, `2d ago`), or a time that ends with `Z`, `UTC` or an offset |
+        | `--request-timeout DURATION` | Every client command has it. It limits the wait for headers; 0 is no limit |
+        | `CONTROLPLANE_STACK_TRACE=1` | Adds the stack trace to an unexpected error, for a bug report |
+
+        [Limits](limits.md#command-line) has the default timeouts and the sizes of input.
+
+        ## Output for scripts
+
+        A release may add columns at the right, and fields to `-o json`. It does not move or remove either. A list is
+        under `items`, except in `member list` (`members`), `plugin list` (`plugins`), and `plan` and `explain-pending`
+        (`pods`). Logs and `watch` print one JSON object per line.
+
         ## Questions
 
         A command that has `--yes` asks before it destroys data, but only if you typed it. A script's command is not

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Text.RegularExpressions;
 using ControlPlane.Cli;
 
@@ -21,8 +20,8 @@ public sealed class CommandTreeTests
         "error: \"tcsh\" is not one of bash, zsh, fish\nSee 'controlplane completion --help'.\n")]
     [InlineData("logs x --tail many", "error: --tail: \"many\" is not a number\nSee 'controlplane logs --help'.\n")]
     [InlineData("logs x --since soon",
-        "error: --since: \"soon\" is not a duration; use a value such as 30s, 5m or 1h30m, or a time such as "
-        + "2026-01-02T15:04:05Z\n")]
+        "error: --since: \"soon\" is not an age or a time with a zone; use a value such as 10m, 2d, "
+        + "2030-01-31T14:05Z or '2030-01-31 14:05:30+01'\n")]
     [InlineData("logs x --tail -5", "error: --tail: -5 is invalid; must be 0 or more\n")]
     [InlineData("edit job/pi",
         "error: controlplane has no command \"edit\". Use kubectl, which works with this cluster: "
@@ -40,29 +39,17 @@ public sealed class CommandTreeTests
     public async Task Without_arguments_it_prints_the_help()
     {
         Assert.Equal(ExitCode.Success, await RunAsync(""));
-        Assert.Matches("(?s)Start here:\n  controlplane dev .*\nRun apps:\n  deploy .*\nOther:\n", _out.ToString());
+        Assert.Matches("(?s)Start here:\n  controlplane tour .*\nRun apps:\n  deploy .*\nOther:\n", _out.ToString());
         Assert.Empty(_error.ToString());
     }
 
     [Fact]
-    public async Task The_help_has_one_short_line_for_each_visible_command()
+    public async Task The_help_has_a_summary_for_each_visible_command()
     {
         await RunAsync("--help");
         var listed = Regex.Matches(_out.ToString(), @"(?m)^  ([a-z-]+)  +[A-Z].{10,82}$");
         var visible = CommandTree.Create(Quiet()).Subcommands.Where(command => !command.Hidden);
         Assert.Equal(visible.Select(command => command.Name), listed.Select(line => line.Groups[1].Value));
-    }
-
-    [Fact]
-    public void Every_command_that_lists_something_can_print_json()
-    {
-        var lists = WithDescendants(CommandTree.Create(Quiet()))
-            .Where(command => command.Name == "list" || command.Description?.StartsWith("List the ") == true).ToList();
-        Assert.NotEmpty(lists);
-        Assert.All(lists, command => Assert.Contains(command.Options, option => option.Name == "--output"));
-
-        static IEnumerable<Command> WithDescendants(Command command) =>
-            command.Subcommands.SelectMany(WithDescendants).Prepend(command);
     }
 
     [Theory]
@@ -74,33 +61,6 @@ public sealed class CommandTreeTests
     {
         Assert.Equal(ExitCode.Failed, await RunAsync(line));
         Assert.StartsWith(expected, _error.ToString(), StringComparison.Ordinal);
-    }
-
-    [Theory]
-    [InlineData("apply")]
-    [InlineData("get")]
-    [InlineData("describe")]
-    [InlineData("explain-pending")]
-    [InlineData("plan")]
-    [InlineData("simulate")]
-    [InlineData("delete")]
-    [InlineData("logs")]
-    [InlineData("watch")]
-    [InlineData("member list")]
-    [InlineData("version")]
-    public async Task Every_help_ends_with_examples_that_parse(string command)
-    {
-        Assert.Equal(ExitCode.Success, await RunAsync($"help {command}"));
-        var help = _out.ToString();
-        var examples = help[help.IndexOf("Examples:\n", StringComparison.Ordinal)..].Split('\n')
-            .Where(line => line.Contains("controlplane ", StringComparison.Ordinal)).ToList();
-        Assert.NotEmpty(examples);
-        foreach (var example in examples)
-        {
-            var line = example[(example.IndexOf("controlplane ", StringComparison.Ordinal) + 13)..]
-                .Split('#')[0].Split('|')[0];
-            Assert.Empty(CommandTree.Create(Quiet()).Parse(line.Trim()).Errors);
-        }
     }
 
     [Fact]

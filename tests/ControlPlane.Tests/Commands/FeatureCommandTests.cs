@@ -35,7 +35,7 @@ public sealed class FeatureCommandTests
         var data = new Dictionary<string, string> { ["ingress"] = "true", ["reclaim"] = "true" };
         var output = new StringWriter();
         var error = new StringWriter();
-        FeatureCommand.Print(new() { Data = data }, Servers(3, "5 3"), new Terminal(output, error, TextReader.Null));
+        FeatureCommand.Print(new(data), Servers(3, "5 3"), new Terminal(output, error, TextReader.Null));
         Assert.Matches("(?m)^ingress +enabled +0.2 ", output.ToString());
         Assert.Matches("(?m)^reclaim +pending +0.3 ", output.ToString());
         Assert.Matches("(?m)^device-plugins +disabled ", output.ToString());
@@ -48,7 +48,7 @@ public sealed class FeatureCommandTests
         var data = new Dictionary<string, string> { ["reclaim"] = "true" };
         var output = new StringWriter();
         var error = new StringWriter();
-        FeatureCommand.Print(new() { Data = data }, Servers(null, "5 ?"), new Terminal(output, error, TextReader.Null));
+        FeatureCommand.Print(new(data), Servers(null, "5 ?"), new Terminal(output, error, TextReader.Null));
         Assert.Matches("(?m)^reclaim +enabled +0.3 ", output.ToString());
         Assert.Contains("features of 0.3 may be pending: the release of s2 is unknown", error.ToString());
     }

@@ -301,7 +301,7 @@ internal sealed class ControllerStage : IScenarioTarget
         {
             "all" => open,
             "one" => open.Take(1).ToList(),
-            _ when which.StartsWith("index=", StringComparison.Ordinal) => open.Where(pod => JobPods.IndexOf(pod) == int.Parse(which["index=".Length..], CultureInfo.InvariantCulture)).ToList(),
+            _ when which.StartsWith("index=", StringComparison.Ordinal) => open.Where(pod => JobMarkers.IndexOf(pod) == int.Parse(which["index=".Length..], CultureInfo.InvariantCulture)).ToList(),
             _ => [open.Single(pod => pod.Metadata.Name == which)],
         };
     }

@@ -48,6 +48,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         ["DaemonSet"] = Selected,
         ["Job"] = Job,
         ["CronJob"] = $"schedule: '@daily', jobTemplate: {{spec: {{{Job}}}}}",
+        ["Workflow"] = $"steps: [{{name: a, job: {{{Job}}}}}]",
         ["WorkflowRun"] = $"steps: [{{name: a, job: {{{Job}}}}}]",
     };
 
@@ -61,6 +62,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
+        builder.Services.AddDashboard();
         _app = builder.Build();
         _app.Urls.Add("http://127.0.0.1:0");
         _app.UseWebSockets();
@@ -84,10 +86,12 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     [Fact]
     public void Every_route_is_static_or_covered_by_a_test_below()
     {
-        string[] covered = ["/live", "/log", "/home", "/do", "/shell", "/manifests"];
+        string[] covered =
+            ["/live", "/log", "/home", "/do", "/shell", "/manifests", "/hubs/page", "/hubs/page/negotiate"];
         var routes = ((IEndpointRouteBuilder)_app).DataSources.SelectMany(source => source.Endpoints)
             .Select(endpoint => ((RouteEndpoint)endpoint).RoutePattern.RawText!)
             .Except([.. PageView.Tabs.Select(tab => tab.Path), "/o/{**object}", "/k/{**kind}", "/login", "/logout"])
+            .Except(["/assets/{version}/{**name}"])
             .Where(route => !Path.HasExtension(route) && route is not ("/tools/{asset}" or AppKey.Route));
         Assert.Equal(covered.Order(), routes.Order());
     }

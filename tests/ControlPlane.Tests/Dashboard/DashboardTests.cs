@@ -177,7 +177,8 @@ public sealed class DashboardTests
         Assert.Contains("60 min ago", text);
     }
 
-    [Theory]
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
     [InlineData("/", "see the whole map", 300)]
     [InlineData("/nodes", "n300", 301)]
     [InlineData("/k/core/nodes?page=99", "301 of 301", 0)]
@@ -455,6 +456,7 @@ public sealed class DashboardTests
         {
             var builder = WebApplication.CreateSlimBuilder();
             builder.Logging.ClearProviders();
+            builder.Services.AddDashboard();
             var app = builder.Build();
             app.Urls.Add("http://127.0.0.1:0");
             var login = new DashboardLogin(

@@ -292,7 +292,7 @@ public sealed class ProblemKindsTests
         var html = await new PageRenderer(services, NullLoggerFactory.Instance, TimeProvider.System).RenderAsync(
             new("problem-list", typeof(ProblemList)), Cluster, PageView.Find("/", KindTable.Served)!);
         Assert.Equal(10, html.AsSpan().Count("<article"));
-        Assert.Matches("(?s)52 problems.*service/s59.*And 2 more.*Waiting for capacity.*pod/queued.*&lt;b&gt;", html);
+        Assert.Matches("(?s)52 problems.*service/s59.*And 2 more.*Queued.*&lt;b&gt;.*pod/queued", html);
     }
 
     [Fact]

@@ -10,7 +10,9 @@ using ControlPlane.ApiServer.Spdy;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Harness;
 using ControlPlane.Images.Layers;
+using ControlPlane.IngressProxy.Listeners;
 using ControlPlane.Tests.ApiServer.Spdy;
+using ControlPlane.Tests.IngressProxy;
 
 namespace ControlPlane.Tests.Fuzzing;
 
@@ -23,7 +25,8 @@ internal sealed record FuzzTarget(
     private const int BlockBytes = 512;
 
     private static IEnumerable<string> Examples =>
-        Repository.Files("manifests/examples", ".yaml").Select(Repository.Read);
+        Repository.Files("manifests/examples", ".yaml").Concat(Repository.Files("manifests/templates", ".yaml"))
+            .Select(Repository.Read);
 
     public static FuzzTarget Named(string name) => name switch
     {
@@ -33,8 +36,24 @@ internal sealed record FuzzTarget(
         "crd" => Definition(),
         "cel" => Cel(),
         "spdy" => Spdy(),
+        "proxy" => Proxy(),
         _ => Yaml(),
     };
+
+    private static FuzzTarget Proxy()
+    {
+        var samples = ProxyProtocolTests.Headers.Select(one => Encoding.Latin1.GetBytes($"{one.Header}GET / HTTP/1.1"));
+        return new([.. samples], [" ", "\r\n", "\n", ":", ".", "TCP4", "TCP6", "UNKNOWN", "65536"], input =>
+        {
+            var header = ProxyHeader.Parse(input);
+            Assert.True(header.State != ProxyHeaderState.Incomplete || input.Length < ProxyHeader.SizeMaxBytes);
+            if (header.State != ProxyHeaderState.Valid) return false;
+
+            // The visitor's bytes, which follow the header, have no effect on it.
+            Assert.Equal(header, ProxyHeader.Parse(input.AsSpan(0, header.SizeBytes)));
+            return true;
+        }, _ => false);
+    }
 
     private static FuzzTarget Tar()
     {

@@ -8,7 +8,7 @@ public sealed class ParserFuzzTests
 
     private static readonly TimeSpan HangTimeout = TimeSpan.FromSeconds(20);
 
-    public static TheoryData<string> Parsers => ["tar", "dns", "protobuf", "crd", "cel", "spdy", "yaml"];
+    public static TheoryData<string> Parsers => ["tar", "dns", "protobuf", "crd", "cel", "spdy", "proxy", "yaml"];
 
     [Theory]
     [MemberData(nameof(Parsers))]

@@ -7,12 +7,11 @@ namespace ControlPlane.Tests.Hosting;
 public sealed class DemoTests
 {
     [Fact]
-    public async Task The_first_command_of_the_readme_runs_a_job_and_exits()
+    public async Task The_demo_runs_a_job_and_exits()
     {
         using var scratch = new Scratch();
-        var command = Regex.Match(Repository.Read("README.md"), "(?m)^dotnet run --project src/ControlPlane -- (.+)$");
         string[] arguments =
-            [.. command.Groups[1].Value.Split(' '), "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0"];
+            ["dev", "--demo", "--until-complete", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0"];
 
         var demo = await BinaryProcess.RunAsync(
             BinaryProcess.BinaryPath, scratch.DirectoryPath, null, arguments, TimeSpan.FromMinutes(2));

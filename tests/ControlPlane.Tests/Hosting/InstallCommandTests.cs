@@ -27,7 +27,7 @@ public sealed class InstallCommandTests
         Assert.Superset(
             new HashSet<string> { "network-online.target", "remote-fs.target", "controlplane-server.service" },
             settings["After"].Single().Split(' ').ToHashSet());
-        Assert.True(int.Parse(settings["TimeoutStopSec"].Single()) > new ShutdownLimits().Total.TotalSeconds + 10);
+        Assert.True(int.Parse(settings["TimeoutStopSec"].Single()) > new ShutdownLimits().Total.TotalSeconds + 70);
     }
 
     [Theory]

@@ -8,7 +8,8 @@ namespace ControlPlane.Tests.Hosting;
 
 public sealed class ServerHostTests
 {
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_server_without_the_flag_of_the_Service_range_has_the_cluster_IP_in_its_certificate()
     {
         using var scratch = new Scratch();

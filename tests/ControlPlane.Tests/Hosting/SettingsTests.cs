@@ -106,6 +106,8 @@ public sealed class SettingsTests
         Assert.Equal(AgentRuntime.Process, given.Get(AgentFlags.Runtime).Kind);
         Assert.True(given.Get(ServerFlags.EtcdTls));
         Assert.False(given.Get(DevFlags.UserNamespace));
+        var mirrored = DevFlags.Read(flags, row => row.Name == "registries" ? "docker.io=http://127.0.0.1:1" : null);
+        Assert.True(mirrored.Has(AgentFlags.Registries));
     }
 
     private static ServerSettings ReadServer(string line) =>

@@ -58,6 +58,66 @@ public sealed class ComposeTests : IDisposable
     }
 
     [Fact]
+    public void Services_share_the_claim_of_a_data_directory_in_any_spelling()
+    {
+        var manifests = Import("""
+            services:
+              reader: {image: i, volumes: ["./data/dumps:/in:ro"]}
+              my_db: {image: i, volumes: ["./data:/d"]}
+              other: {image: i, volumes: [{type: bind, source: x/../data/, target: /d}]}
+            """);
+        Assert.Single(manifests, one => one.Text("kind") == "PersistentVolumeClaim");
+        Assert.All(["reader", "my-db", "other"], name => Assert.Equal("my-db-data-3a6eb0",
+            PodOf(name, manifests).Items("spec", "volumes").Single().Text("persistentVolumeClaim", "claimName")));
+        var mount = PodOf("reader", manifests).Items("spec", "containers").Single().Items("volumeMounts").Single();
+        Assert.Equal(("dumps", true), (mount.Text("subPath"), mount.Flag("readOnly")));
+    }
+
+    [Theory]
+    [InlineData("image", "~/.app/conf.d:/etc/conf.d", true, "is stored in the claim")]
+    [InlineData("build", "./uploads:/d", true, "is stored in the claim")]
+    [InlineData("image", "./full:/d", true, "lost: the files that are in ./full now")]
+    [InlineData("build", "./full:/d", false, "lost: ./full is not mounted")]
+    [InlineData("image", "./full:/d:ro", false, "lost: ./full is not mounted")]
+    [InlineData("image", "./acme.json:/a.json", false, "lost: writes to ./acme.json")]
+    [InlineData("image", "./conf:/c:ro", false, "copies of the files in ./conf")]
+    [InlineData("image", "./conf:/etc/c", true, "is stored in the claim")]
+    [InlineData("image", "./conf:/data", true, "lost: the files that are in ./conf now")]
+    [InlineData("image", "./:/c:ro", false, "lost: ./ is not mounted")]
+    [InlineData("image", "./link/:/c:ro", false, "lost: ./link/ is not mounted")]
+    [InlineData("image", ".:/app", false, "lost: . is not mounted")]
+    [InlineData("image", "./a.conf:/etc/a.conf", false, "lost: ./a.conf is not mounted")]
+    public void A_data_directory_becomes_a_claim_but_code_and_files_do_not(
+        string origin, string volume, bool isClaim, string warning)
+    {
+        Directory.CreateDirectory(_scratch["full/content"]);
+        Directory.CreateDirectory(_scratch["conf"]);
+        Directory.CreateSymbolicLink(_scratch["link"], "conf");
+        File.WriteAllText(_scratch["conf/a.conf"], "a");
+        File.WriteAllText(_scratch["acme.json"], "");
+        var manifests = Import($"services: {{a: {{{origin}: i, volumes: ['{volume}']}}}}");
+        Assert.Equal(isClaim, manifests.Exists(one => one.Text("kind") == "PersistentVolumeClaim"));
+        Assert.Contains(warning, _warnings[^1]);
+    }
+
+    [Fact]
+    public void Unset_variables_take_one_line_and_losses_come_last()
+    {
+        Import("services: {a: {image: i, volumes: ['$C/a:/a'], environment: [A, B, D=$A], logging: {driver: x}}}");
+        Assert.Matches(@"\A.*: A B C\n.*logging\n.*: lost: the mount.*\z", string.Join('\n', _warnings));
+    }
+
+    [Fact]
+    public void A_name_that_no_Service_can_have_becomes_an_alias()
+    {
+        var services = Import("services: {My_DB: {image: i, networks: {n: {aliases: [my.db, plain, a b]}}}}")
+            .Where(one => one.Text("kind") == "Service");
+        Assert.Equal(["my_db,my.db", "", ""],
+            services.Select(one => one.Text("metadata", "annotations", "controlplane.dev/dns-aliases")));
+        Assert.Contains("lost: the host name \"a b\"", Assert.Single(_warnings));
+    }
+
+    [Fact]
     public void A_changed_mounted_file_renames_its_Job_and_replaces_the_pods_that_wait_for_it()
     {
         const string Compose = """

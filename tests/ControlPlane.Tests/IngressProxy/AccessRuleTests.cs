@@ -2,8 +2,9 @@ using System.Collections.Concurrent;
 using System.Text;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Apps.Operations;
 using ControlPlane.Health.Surveys;
-using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Rules;
 using static ControlPlane.Tests.IngressProxy.RuleStage;
 
 namespace ControlPlane.Tests.IngressProxy;
@@ -39,6 +40,7 @@ public sealed class AccessRuleTests
     [InlineData("proxy-body-size=1m enable-modsecurity=false example.com/author=me", "200 /")]
     [InlineData("traefik.ingress.kubernetes.io/router.entrypoints=websecure", "200 /")]
     [InlineData("permanent-redirect=https://b.test rewrite-target=/x", "200 /")]
+    [Trait("FeatureOff", "ingress-redirects")]
     public async Task Without_the_feature_only_restrictions_apply_and_they_fail_closed(string rules, string expected)
     {
         await using var stage = await StartAsync();
@@ -100,6 +102,7 @@ public sealed class AccessRuleTests
     [InlineData("/", "rewrite-target=/", "/a", "200 /a")]
     [InlineData("/", "app-root=/app", "/", "302 http://a.test/app")]
     [InlineData("/", "ssl-redirect=true", "/a", "308 https://a.test/a")]
+    [Trait("FeatureOn", "ingress-redirects")]
     public async Task A_path_is_rewritten_or_redirected(string path, string rules, string target, string expected)
     {
         await using var stage = await StartAsync();
@@ -141,7 +144,7 @@ public sealed class AccessRuleTests
         Assert.Equal(429, await CheckAsync(busy, "wrong"));
         Assert.Null(await CheckAsync(busy, "known"));
 
-        var other = CheckAsync(SecretOf("two", $"u:{PasswordHashes.Create("grüß")}"), "grüß");
+        var other = CheckAsync(SecretOf("two", $"u:{Bcrypt.Hash("grüß")}"), "grüß");
         gate.Set();
         Assert.Null(await other);
         Assert.All(await Task.WhenAll(wrong), status => Assert.Equal(401, status));

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Harness;
-using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Traffic;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.IngressProxy;

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Harness;
-using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Upstreams;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.IngressProxy;

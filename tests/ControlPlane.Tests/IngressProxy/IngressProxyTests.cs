@@ -10,6 +10,9 @@ using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Certificates;
+using ControlPlane.IngressProxy.Listeners;
+using ControlPlane.IngressProxy.Routing;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -155,7 +158,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
         {
             Acme = new(_certificates, () => 8443, TimeProvider.System),
             Routes = RoutesTo(await StartPodAsync(context => context.Response.WriteAsync("pod"))),
-            Forwarded = new([IPNetwork.Parse("127.0.0.1/32")]),
+            Forwarded = new([IPNetwork.Parse("127.0.0.1/32")], []),
         };
         forwarder.Acme.SetHosts([issued, waiting]);
         await using var listener = new IngressListener(forwarder.HandleAsync, null, TimeProvider.System);
@@ -310,6 +313,9 @@ public sealed class IngressProxyTests : IAsyncDisposable
         var address = $"{owner.LocalEndpoint}";
         await using var listener = new IngressListener(_forwarder.HandleAsync, null, time);
         await listener.ListenAsync(address, Token);
+
+        // A process that another test is just starting holds a copy of the socket, which would keep listening.
+        owner.Server.Shutdown(SocketShutdown.Both);
         owner.Stop();
         await listener.ListenAsync(address, Token);
         Assert.StartsWith($"port {address} is in use", listener.Error);

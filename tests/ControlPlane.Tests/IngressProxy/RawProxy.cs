@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Listeners;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.IngressProxy;

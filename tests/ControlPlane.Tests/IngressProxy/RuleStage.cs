@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Listeners;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -31,7 +32,8 @@ internal sealed class RuleStage : IAsyncDisposable
     private readonly List<IAsyncDisposable> _servers = [];
     private readonly IngressListener _listener;
 
-    private RuleStage() => _listener = new(Forwarder.HandleAsync, null, TimeProvider.System);
+    private RuleStage() =>
+        _listener = new(Forwarder.HandleAsync, null, TimeProvider.System) { IsTcpBalancer = Forwarder.IsTcpBalancer };
 
     public IngressForwarder Forwarder { get; } = new(TimeProvider.System, NullLogger.Instance);
 
@@ -61,26 +63,32 @@ internal sealed class RuleStage : IAsyncDisposable
     public static string Basic(string credentials) =>
         $"Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes(credentials))}";
 
-    /// <param name="annotations">Words of the form <c>NAME=VALUE</c>. A name without a prefix gets nginx's.</param>
+    /// <param name="annotations">
+    /// Words of the form <c>NAME=VALUE</c>, with <c>·</c> for a space. A name without a prefix gets nginx's.
+    /// </param>
     public static IngressView IngressOf(
         string host, string path, string annotations = "", string type = "Prefix", int service = 1)
     {
         var ingress = IngressProxyTests.IngressOf("one", host, path, service, type);
-        var map = annotations.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(word => word.Split('=', 2))
+        var map = annotations.Split(' ', StringSplitOptions.RemoveEmptyEntries)
+            .Select(word => word.Replace('·', ' ').Split('=', 2))
             .ToImmutableDictionary(pair => (pair[0].Contains('/') ? "" : IngressPolicy.Nginx) + pair[0], one => one[1]);
         return ingress with { Metadata = ingress.Metadata with { Name = host + path, Annotations = map } };
     }
 
     /// <summary>Returns the status, the headers that rules set, and what the app has received.</summary>
-    public static async Task<string> AskAsync(IPEndPoint proxy, string host, string target, string headers = "")
+    public static async Task<string> AskAsync(
+        IPEndPoint proxy, string host, string target, string headers = "", string method = "GET", string body = "")
     {
         using var client = await RawPeer.ConnectAsync(proxy);
-        await client.SendAsync($"GET {target} HTTP/1.1\r\nHost: {host}\r\n{headers}\r\n");
+        await client.SendAsync($"{method} {target} HTTP/1.1\r\nHost: {host}\r\n{headers}\r\n{body}");
         var head = await client.ReadHeadAsync();
         var status = head.Split(' ')[1];
         var shown = head.Split("\r\n").Select(line => line.Split(": ", 2))
             .Where(line => line[0] is "Location" or "Set-Cookie" || (line[0] == "WWW-Authenticate" && status == "401"))
-            .Select(line => line[1]).Order(StringComparer.Ordinal);
+            .Select(line => line[1])
+            .Concat(head.Split("\r\n").Where(line => line.Split('-')[0] is "Access" or "Rule"))
+            .Order(StringComparer.Ordinal);
         return string.Join(' ', [status, .. shown, status == "200" ? await client.ReadBodyAsync(head) : ""]).Trim();
     }
 
@@ -90,7 +98,8 @@ internal sealed class RuleStage : IAsyncDisposable
     public IngressClaims Route(List<IngressView> ingresses, bool hasFeature = true)
     {
         var switches = ImmutableDictionary<string, string>.Empty.Add("tenant-isolation", "true")
-            .Add("ingress-redirects", hasFeature ? "true" : "false");
+            .Add("ingress-redirects", hasFeature ? "true" : "false")
+            .Add("ingress-nginx", hasFeature ? "true" : "false");
         var claims = IngressClaims.Of(ingresses, new ConfigMap { Data = switches }, [], []);
         Forwarder.Routes = new(claims, [IngressProxyTests.ServiceOf("one", 1), IngressProxyTests.ServiceOf("one", 2)],
             [IngressProxyTests.SliceOf("one", 1, AppPort), IngressProxyTests.SliceOf("one", 2, AuthPort)]);
@@ -117,13 +126,15 @@ internal sealed class RuleStage : IAsyncDisposable
     }
 
     // Like a CGI program, it cannot tell an underscore from a hyphen.
-    private static Task EchoAsync(HttpContext context)
+    private static async Task EchoAsync(HttpContext context)
     {
+        await context.Request.Body.CopyToAsync(Stream.Null);
+        context.Response.Headers["Rule-App"] = context.Request.Headers["Rule-App"];
         var identity = context.Request.Headers.Where(header =>
             header.Key.ToLowerInvariant().Replace('_', '-') is "x-user" or "x-auth-request-email" or "authorization");
         var values = identity.Select(header => $"{header.Value}").Order(StringComparer.Ordinal);
         var target = context.Features.Get<IHttpRequestFeature>()!.RawTarget;
-        return context.Response.WriteAsync(string.Join(' ', values.Prepend(target)));
+        await context.Response.WriteAsync(string.Join(' ', values.Prepend(target)));
     }
 
     // The cookie is the status to return. Without one, only URLs that end in /free are admitted, as nobody.

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
-using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Traffic;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.IngressProxy;

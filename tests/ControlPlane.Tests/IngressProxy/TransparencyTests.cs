@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Listeners;
 using ControlPlane.Platform;
 using ControlPlane.Tests.Agent;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
@@ -40,7 +40,7 @@ public sealed class TransparencyTests : IAsyncDisposable
     [InlineData("10.0.0.0/8", "127.0.0.1", "127.0.0.1", "http")]
     public async Task Only_a_trusted_proxy_can_name_the_client(string range, string chain, string client, string scheme)
     {
-        _proxy.Forwarder.Forwarded = new([IPNetwork.Parse(range)]);
+        _proxy.Forwarder.Forwarded = new([IPNetwork.Parse(range)], []);
         var (_, _, head) = await _proxy.ForwardAsync(Get + "X-Forwarded-For: 6.6.6.6, 1.2.3.4\r\nX-Real-IP: forged\r\n"
             + "X-Forwarded-For: 127.0.0.2\r\nX-Forwarded-Proto: https\r\nX_Forwarded_Proto: forged\r\n\r\n");
         Assert.Contains($"\r\nX-Forwarded-For: {chain}\r\nX-Real-IP: {client}\r\n", head);

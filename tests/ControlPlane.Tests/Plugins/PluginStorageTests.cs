@@ -15,6 +15,25 @@ public sealed class PluginStorageTests(ServerFixture server) : IClassFixture<Ser
     private IResourceClient Client => server.Host.Client;
 
     [Fact]
+    public async Task A_failed_trial_restores_the_last_revision_that_passed_its_own()
+    {
+        await AddAsync("tried", "works", isTrial: true);
+        await (await ReadAsync("tried")).EndTrialAsync(Client, hasFailed: false, default);
+        await AddAsync("tried", "superseded", isTrial: true);
+        var superseded = await ReadAsync("tried");
+        foreach (var content in (string[])["waits", "crashes"]) await AddAsync("tried", content, isTrial: true);
+
+        await superseded.EndTrialAsync(Client, hasFailed: false, default);
+        await (await ReadAsync("tried")).EndTrialAsync(Client, hasFailed: true, default);
+
+        var restored = await ReadAsync("tried");
+        Assert.True(restored is { Current.Number: 5, FallbackNumber: null });
+        using var scratch = new Scratch();
+        await restored.UnpackAsync(Client, scratch["files"], default);
+        Assert.Equal("works", File.ReadAllText(scratch["files/x.dll"]));
+    }
+
+    [Fact]
     public async Task Three_revisions_are_kept_and_a_rollback_renumbers_one()
     {
         foreach (var content in (string[])["a", "b", "c", "d"]) await AddAsync("kept", content);
@@ -94,13 +113,14 @@ public sealed class PluginStorageTests(ServerFixture server) : IClassFixture<Ser
         Assert.EndsWith(" exited", lines[^1]);
     }
 
-    private async Task<PluginRevision?> AddAsync(string name, string content)
+    private async Task<PluginRevision?> AddAsync(string name, string content, bool isTrial = false)
     {
         using var scratch = new Scratch();
         File.WriteAllText(scratch["x.dll"], content);
         var uploaded = await PluginArchive.UploadAsync(Client, name, scratch.DirectoryPath, default);
         return await PluginArchive.ActivateAsync(
-            Client, name, uploaded with { Declaration = new(new JsonObject()), Added = content }, default);
+            Client, name, uploaded with { Declaration = new(new JsonObject()), Added = content }, default,
+            isTrial: isTrial);
     }
 
     private Task CreateHeadAsync(string name, Dictionary<string, byte[]> data) => Client.CreateAsync(

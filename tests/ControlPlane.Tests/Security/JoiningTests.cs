@@ -37,7 +37,7 @@ public sealed class JoiningTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _identity = PkiDirectory.OpenOrCreate(Path.Combine(_directory, "server"), ["127.0.0.1"], _time);
+        _identity = SharedPki.CopyTo(Path.Combine(_directory, "server"), ["127.0.0.1"], _time);
         _host = await ApiServerHost.StartAsync(
             new ApiServerOptions
             {

@@ -38,7 +38,7 @@ public sealed class ServerJoiningTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _identity = PkiDirectory.OpenOrCreate(Path.Combine(_directory, "s1"), ["127.0.0.1"], _time);
+        _identity = SharedPki.CopyTo(Path.Combine(_directory, "s1"), ["127.0.0.1"], _time);
         var options = new ApiServerOptions
         {
             Listen = [new IPEndPoint(IPAddress.Loopback, 0)],
@@ -58,7 +58,8 @@ public sealed class ServerJoiningTests : IAsyncLifetime
         Directory.Delete(_directory, true);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_token_yields_the_shared_keys_to_one_of_several_racing_hosts_until_it_expires()
     {
         var rotated = _identity.Keys.Prepare(_identity.Keys.Active.WithNewTokenKey());

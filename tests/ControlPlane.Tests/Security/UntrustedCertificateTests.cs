@@ -143,7 +143,7 @@ public sealed class UntrustedCertificateTests : IDisposable
         return ending;
     }
 
-    private PkiDirectory Identity() => PkiDirectory.OpenOrCreate(_scratch["pki"], [], TimeProvider.System);
+    private PkiDirectory Identity() => SharedPki.CopyTo(_scratch["pki"], [], TimeProvider.System);
 
     private async Task AssertRejectedAsync(int port)
     {

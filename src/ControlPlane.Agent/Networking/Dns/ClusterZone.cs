@@ -6,7 +6,7 @@ using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Dns;
 
-/// <summary>The DNS records of Services and their endpoints, per the Kubernetes DNS specification. Immutable.</summary>
+/// <summary>The DNS records of Services and their endpoints, as CoreDNS serves them. Immutable.</summary>
 internal sealed class ClusterZone
 {
     /// <summary>The SOA record for negative responses.</summary>
@@ -15,6 +15,7 @@ internal sealed class ClusterZone
 
     // Sets, since an address may be listed in two slices (RFC 2181, section 5).
     private readonly Dictionary<string, HashSet<DnsRecord>> _records = [];
+    private readonly EndpointNames _endpoints = new();
 
     /// <param name="withoutSrv">The Services that get no SRV records, or null.</param>
     public ClusterZone(
@@ -24,27 +25,30 @@ internal sealed class ClusterZone
         Add($"dns-version.{ClusterNetwork.Domain}", DnsRecord.Txt("1.1.0"));
         Declare($"pod.{ClusterNetwork.Domain}");
         var byService = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
+        var aliased = new List<Service>();
         foreach (var service in services)
         {
+            if (service.Metadata.Annotations?.ContainsKey(ServiceAliases.Annotation) == true) aliased.Add(service);
             var name = $"{service.Metadata.Name}.{service.Metadata.Namespace}.svc.{ClusterNetwork.Domain}";
             Declare(name[(name.IndexOf('.') + 1)..]);
             var hasSrv = withoutSrv?.Contains(service) != true;
             if (service.Spec is { Type: "ExternalName", ExternalName: { } other })
             {
                 Add(name, DnsRecord.Cname(other.TrimEnd('.')));
+                continue;
             }
-            else if (ApiAddresses.ClusterIP(service.Spec.ClusterIP) is { } address)
-            {
-                AddHost(name, address);
-                if (!hasSrv) continue;
-                foreach (var port in service.Spec.Ports) AddPort(name, port.Name, port.Protocol, port.Port, name);
-            }
-            else
-            {
-                var serviceSlices = byService[(service.Metadata.Namespace, service.Metadata.Name)];
-                foreach (var slice in serviceSlices) AddPods(name, slice, hasSrv);
-            }
+
+            var address = ApiAddresses.ClusterIP(service.Spec.ClusterIP);
+            var serviceSlices = byService[(service.Metadata.Namespace, service.Metadata.Name)];
+            foreach (var slice in serviceSlices) AddPods(name, slice, isHeadless: address is null, hasSrv);
+            if (address is null) continue;
+            AddHost(name, address);
+            if (!hasSrv) continue;
+            foreach (var port in service.Spec.Ports) AddPort(name, port.Name, port.Protocol, port.Port, name);
         }
+
+        // Last, so that an alias displaces no other name.
+        foreach (var service in aliased) AddAliases(service);
     }
 
     /// <summary>Returns an upper bound. A headless Service has a record for each port of each pod.</summary>
@@ -58,6 +62,7 @@ internal sealed class ClusterZone
     /// <summary>Returns all records of a lowercase name, or null if the name does not exist.</summary>
     public IReadOnlyCollection<DnsRecord>? Find(string name)
     {
+        if (_endpoints.Find(name) is { } addresses) return addresses;
         if (_records.TryGetValue(name, out var records)) return records;
 
         if (name.Split('.', 2) is [_, $"pod.{ClusterNetwork.Domain}"]) return [];
@@ -69,18 +74,32 @@ internal sealed class ClusterZone
             ? [DnsRecord.Address(address)] : null;
     }
 
-    // A headless Service resolves to its ready pods, and each pod gets a name under the Service's.
-    private void AddPods(string service, EndpointSlice slice, bool hasSrv)
+    /// <summary>Returns the name for an endpoint's PTR record, or null.</summary>
+    public EndpointName? EndpointAt(IPAddress address) => _endpoints.Of(address);
+
+    // Each ready pod gets a name under the Service's. A headless Service also resolves to them.
+    private void AddPods(string service, EndpointSlice slice, bool isHeadless, bool hasSrv)
     {
         foreach (var endpoint in slice.Endpoints.Where(endpoint => endpoint.Conditions?.Ready != false))
         {
             if (ApiAddresses.Address(endpoint.Addresses.FirstOrDefault()) is not { } address) continue;
-            var pod = $"{endpoint.Hostname ?? address.ToString().Replace('.', '-').Replace(':', '-')}.{service}";
+            var pod = new EndpointName(address, endpoint.Hostname, service, isHeadless);
+            _endpoints.Add(pod);
+            if (!isHeadless) continue;
             Add(service, DnsRecord.Address(address));
-            AddHost(pod, address);
             if (!hasSrv) continue;
-            foreach (var port in slice.Ports) AddPort(service, port.Name, port.Protocol, port.Port, pod);
+            var target = pod.FullName;
+            foreach (var port in slice.Ports) AddPort(service, port.Name, port.Protocol, port.Port, target);
         }
+    }
+
+    // Ancestors are not declared: musl ends its search at a name without records, so the alias app.example.com would
+    // hide the real example.com.
+    private void AddAliases(Service service)
+    {
+        var domain = $"{service.Metadata.Namespace}.svc.{ClusterNetwork.Domain}";
+        if (!_records.TryGetValue($"{service.Metadata.Name}.{domain}", out var records)) return;
+        foreach (var alias in ServiceAliases.Of(service)) _records.TryAdd($"{alias}.{domain}", records);
     }
 
     private void AddHost(string name, IPAddress address)

@@ -1,9 +1,12 @@
+using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Dns;
 
-/// <summary>Resolves names in the cluster domain and forwards all other queries unchanged.</summary>
+/// <summary>Resolves the cluster's names and addresses, and forwards all other queries unchanged.</summary>
 /// <param name="upstreams">Returns the upstream servers, in the order to try them.</param>
 internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeProvider time)
 {
@@ -17,6 +20,9 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
 
     private readonly TaskCompletionSource _synced = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile ClusterZone? _zone;
+
+    /// <summary>Reverse lookups in these ranges are never forwarded.</summary>
+    public ClusterRanges? Ranges { get; set; }
 
     /// <summary>Returns the host's name servers.</summary>
     public static IEnumerable<IPEndPoint> HostServers() => ResolvConf.OfHost().Servers
@@ -34,7 +40,7 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
         if (DnsQuery.Read(message) is not { } question) return null;
         var sizeMaxBytes = isTcp ? ushort.MaxValue : question.DatagramSizeBytes;
         if (question.Rejection is { } rejection) return question.BuildResponse(rejection, [], sizeMaxBytes);
-        var isInside = ClusterZone.IsInClusterDomain(question.Name);
+        var isInside = ClusterZone.IsInClusterDomain(question.Name) || IsInRanges(AddressIn(question.Name));
 
         // The first pod on a node can send a query before the agent has listed the Services.
         if (isInside && _zone is null)
@@ -43,7 +49,7 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
         }
 
         var names = _zone;
-        if (names is not null && (isInside || names.Find(question.Name) is not null))
+        if (names is not null && (isInside || Find(names, question.Name) is not null))
         {
             return await ResolveInZoneAsync(names, question, sizeMaxBytes, cancellationToken);
         }
@@ -56,11 +62,31 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
         return question.BuildResponse(DnsResponseCode.ServerFailure, [], sizeMaxBytes);
     }
 
+    private static IPAddress? AddressIn(string reverseName) =>
+        reverseName.Split('.') is [var fourth, var third, var second, var first, "in-addr", "arpa"]
+            ? ApiAddresses.Ipv4Address($"{first}.{second}.{third}.{fourth}") : null;
+
+    private bool IsInRanges(IPAddress? address)
+    {
+        if (address is null || Ranges is not { } ranges) return false;
+        var single = new Ipv4Range(BinaryPrimitives.ReadUInt32BigEndian(address.GetAddressBytes()), 32);
+        return ranges.Services.Overlaps(single) || ranges.Pods.Any(single.Overlaps);
+    }
+
+    private IReadOnlyCollection<DnsRecord>? Find(ClusterZone names, string name)
+    {
+        if (names.Find(name) is { } records) return records;
+        if (AddressIn(name) is not { } address || names.EndpointAt(address) is not { } endpoint) return null;
+
+        // A host behind a cluster IP, such as a server behind the Service `kubernetes`, keeps its upstream name.
+        return endpoint.IsHeadless || IsInRanges(address) ? [DnsRecord.Ptr(endpoint.FullName)] : null;
+    }
+
     private async Task<byte[]> ResolveInZoneAsync(
         ClusterZone names, DnsQuery question, int sizeMaxBytes, CancellationToken cancellationToken)
     {
         // Stub resolvers do not follow CNAMEs themselves.
-        var records = names.Find(question.Name);
+        var records = Find(names, question.Name);
         var aliases = new List<DnsRecord>();
         while (question.Type is not (RecordType.Cname or RecordType.Any) && aliases.Count < AliasesMax
             && records?.FirstOrDefault() is { Type: RecordType.Cname, Target: { } target } alias)

@@ -67,17 +67,10 @@ internal static class RouteMessages
     /// <summary>Returns the destinations of our static routes, by link index. Sends the batch.</summary>
     public static ILookup<int, IPNetwork> ListRoutes(this NetlinkSocket socket)
     {
-        const int getRoute = 26, dump = 0x300, headerBytes = 12;
         const byte mainTable = 254, staticProtocol = 4;
-        socket.Add("list routes", getRoute, dump, new NetlinkMessage([Ipv4, .. new byte[headerBytes - 1]]));
-        var routes =
-            from reply in socket.Send()
-            where reply is [_, _, _, _, mainTable, staticProtocol, ..]
-            let destination = NetlinkAttributes.Find(reply.AsSpan(headerBytes), 1).ToArray()
-            let link = NetlinkAttributes.Find(reply.AsSpan(headerBytes), 4).ToArray()
-            where destination.Length > 0 && link.Length > 0
-            select (Link: BitConverter.ToInt32(link), Range: new IPNetwork(new IPAddress(destination), reply[1]));
-        return routes.ToLookup(route => route.Link, route => route.Range);
+        return HostRoute.List(socket)
+            .Where(route => route is { Table: mainTable, Protocol: staticProtocol, Destination.PrefixLength: > 0 })
+            .ToLookup(route => route.Link, route => route.Destination);
     }
 
     /// <summary>Returns the addresses in a link's permanent neighbor or FDB entries. Sends the batch.</summary>

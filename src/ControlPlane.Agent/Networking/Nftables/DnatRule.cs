@@ -32,6 +32,9 @@ internal sealed record DnatRule(IPAddress? Address, byte Protocol, int Port, Imm
     /// </summary>
     public bool IsHostPort { get; init; }
 
+    /// <summary>Whether the target is a database's primary, whose clients must leave it once it is replaced.</summary>
+    public bool LeadsToPrimary { get; init; }
+
     /// <summary>How a LoadBalancer uses the port on this node. Null for other rules.</summary>
     public LoadBalancerUse? PortUse { get; init; }
 

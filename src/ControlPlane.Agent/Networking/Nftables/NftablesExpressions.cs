@@ -15,7 +15,7 @@ internal static class NftablesExpressions
     public const int DestinationType = AddressType << 2 * TypeBits | ProtocolPortType;
 
     private const int Register1 = 1, Word0 = 8, Word1 = 9, Word2 = 10;
-    private const int Link = 4, LinkName = 6, OutputName = 7, Protocol = 16;
+    private const int Link = 4, OutputLink = 5, LinkName = 6, OutputName = 7, Protocol = 16;
     private const int NetworkHeader = 1, TransportHeader = 2;
     private const int SourceAt = 12, DestinationAt = 16, AddressBytes = 4;
 
@@ -122,6 +122,13 @@ internal static class NftablesExpressions
         rule.Compare(Encoding.ASCII.GetBytes(prefix));
     }
 
+    /// <summary>Matches packets that leave on the interface with this index.</summary>
+    public static void RequireOutput(this NetlinkMessage rule, int link)
+    {
+        rule.LoadMeta(Register1, OutputLink);
+        rule.Compare(BitConverter.GetBytes(link));
+    }
+
     /// <summary>Matches packets that leave on an interface whose name does not have this prefix.</summary>
     public static void RequireOtherOutput(this NetlinkMessage rule, string prefix)
     {
@@ -152,14 +159,14 @@ internal static class NftablesExpressions
         rule.Compare(BitConverter.GetBytes(RouteMessages.LoopbackLink), isEqual: false);
     }
 
-    /// <summary>Matches packets of connections that were DNATed.</summary>
-    public static void RequireDnat(this NetlinkMessage rule)
+    /// <summary>Matches packets of connections that were DNATed, or of the others.</summary>
+    public static void RequireDnat(this NetlinkMessage rule, bool isTranslated = true)
     {
         const uint status = 2;
         const byte hasOtherDestination = 0x20;
         rule.Add("ct", data => data.PutBigEndian(1, Register1).PutBigEndian(2, status));
         rule.Mask([hasOtherDestination, 0, 0, 0]);
-        rule.Compare(new byte[AddressBytes], isEqual: false);
+        rule.Compare(new byte[AddressBytes], isEqual: !isTranslated);
     }
 
     /// <summary>Matches packets in conntrack state NEW.</summary>

@@ -52,6 +52,9 @@ internal static class ContainerSyscalls
             calls, descriptor);
         foreach (var group in start.CgroupFiles) WriteFile(calls, group, "0");
         SetOomScore(calls, start.OomScore);
+
+        // As in Docker: a privileged container may run the host's programs, or containers of its own.
+        if (!start.Security.IsPrivileged) AppArmorProfile.Enter(calls);
         if (!UserNamespace.IsRootless) calls.Try(SystemCall.Unshare, CloneNewCgroup);
         calls.Require("set the hostname", SystemCall.SetHostName, calls.CString(start.HostName), start.HostName.Length);
         if (start.Network is { } network)
@@ -90,6 +93,7 @@ internal static class ContainerSyscalls
         var calls = new SyscallScript();
         calls.Try(SystemCall.CloseRange, StatusDescriptor, uint.MaxValue, 0);
         SetOomScore(calls, int.Parse(File.ReadAllText($"/proc/{pid}/oom_score_adj"), CultureInfo.InvariantCulture));
+        if (AppArmorProfile.IsAttachedTo(pid)) AppArmorProfile.Enter(calls);
         for (var i = 0; i < cgroupFiles.Count; i++)
         {
             Open(calls, cgroupFiles[i], Native.OpenWriteOnly | Native.OpenCloseOnExec);
@@ -201,15 +205,23 @@ internal static class ContainerSyscalls
             calls.StructWithPointer(countAndAddress, sizeof(long), calls.Bytes(filter)));
     }
 
+    // Python and Ruby never raise their soft limit, and some programs close every descriptor up to it.
+    private static void LimitOpenFiles(SyscallScript calls)
+    {
+        const int openFiles = 7, softMax = 65_536, hardMax = 524_288;
+
+        // Above the agent's own hard limit, the call would need CAP_SYS_RESOURCE.
+        var row = File.ReadLines("/proc/self/limits").First(line => line.Contains("open files"));
+        var own = long.Parse(row.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^2], CultureInfo.InvariantCulture);
+        var limit = new byte[2 * sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(limit, Math.Min(own, softMax));
+        BinaryPrimitives.WriteInt64LittleEndian(limit.AsSpan(sizeof(long)), Math.Min(own, hardMax));
+        calls.Try(SystemCall.Prlimit, 0, openFiles, calls.Bytes(limit), 0);
+    }
+
     private static void SwitchUser(SyscallScript calls, ContainerUser user, string workingDirectory)
     {
-        // .NET raises its own RLIMIT_NOFILE. Lower it, since some programs close every descriptor up to the limit.
-        const int openFiles = 7;
-        var limit = new byte[2 * sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(limit, 1024);
-        BinaryPrimitives.WriteInt64LittleEndian(limit.AsSpan(sizeof(long)), 524_288);
-        calls.Try(SystemCall.Prlimit, 0, openFiles, calls.Bytes(limit), 0);
-
+        LimitOpenFiles(calls);
         SetUser(calls, user);
 
         // Must follow the change of user, which clears the signal. Without its shim, a container would have no log and

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Devices;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;

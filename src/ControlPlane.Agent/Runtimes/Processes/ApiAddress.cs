@@ -1,5 +1,6 @@
 using System.Net;
 using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Pods.Environments;
 

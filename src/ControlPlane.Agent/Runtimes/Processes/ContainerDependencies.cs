@@ -3,11 +3,13 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Agent.Results;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Agent.Volumes.External;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Images;
+using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 
@@ -22,6 +24,8 @@ internal sealed class ContainerDependencies(
 
     public required DeviceAllocator Devices { get; init; }
 
+    public ResultStore? Results { get; init; }
+
     /// <summary>Whether the runtime enforces <see cref="BindMount.DevicePermissions"/>.</summary>
     public bool HasDeviceCgroup { get; init; }
 
@@ -33,6 +37,8 @@ internal sealed class ContainerDependencies(
     public async Task<(ContainerVariables Environment, List<BindMount> Mounts, ContainerDevices Devices)> ResolveAsync(
         Pod pod, Container container, HostInfo node, StoredImage? image, CancellationToken cancellationToken)
     {
+        Results?.RequireSpace(pod);
+
         // The ingress proxy can use its token volume without a mount.
         var getsVolumes = image is not null || IngressProxyPod.Is(pod);
         container = TokenVolumes.WithoutAdmittedMount(pod, container);
@@ -82,6 +88,21 @@ internal sealed class ContainerDependencies(
         }
 
         // After the volumes, so that waiting for one does not repeat a plug-in's PreStartContainer.
+        var devices = await PrepareDevicesAsync(pod, container, image, cancellationToken);
+        var hasGpus = Devices.AssignsGpus || node.Allocatable.ContainsKey(NodeTable.GpuName);
+        var isConfined = hasGpus && await reader.EnforcesPodSecurityAsync(pod, cancellationToken);
+        var seesAllGpus = devices.HasHostDevices || (!isConfined && GpuVariables.AsksForAll(container));
+        var gpus = Devices.AssignsGpus ? [] : GpuVariables.OfBinding(pod, container, seesAllGpus);
+        var environment = ContainerEnvironment.Build(pod, container, node, sources, services, image?.Program.Variables,
+            devices.Grant.Variables, gpus);
+        if (isConfined) GpuVariables.Confine(environment, gpus.Concat(devices.Grant.Variables));
+        var mounts = volumes.Bind(container, paths, environment, readOnly);
+        return (environment, [.. mounts, .. devices.Mounts], devices);
+    }
+
+    private async Task<ContainerDevices> PrepareDevicesAsync(
+        Pod pod, Container container, StoredImage? image, CancellationToken cancellationToken)
+    {
         var assigned = await Devices.PrepareAsync(pod, container.Name, cancellationToken);
         var devices = ContainerDevices.Of(pod, container, assigned, isHostProcess: image is null);
 
@@ -92,10 +113,7 @@ internal sealed class ContainerDependencies(
                 $"The {field} of a CDI spec do not apply to a host process; if it needs them, use --runtime oci");
         }
 
-        var environment = ContainerEnvironment.Build(pod, container, node, sources, services, image?.Program.Variables,
-            devices.Grant.Variables, Devices.AssignsGpus);
-        var mounts = volumes.Bind(container, paths, environment, readOnly);
-        return (environment, [.. mounts, .. devices.Mounts], devices);
+        return devices;
     }
 
     /// <summary>

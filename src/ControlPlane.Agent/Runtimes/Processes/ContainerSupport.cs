@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Runtimes.Containers;
 
 namespace ControlPlane.Agent.Runtimes.Processes;

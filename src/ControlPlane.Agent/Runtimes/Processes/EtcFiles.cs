@@ -3,6 +3,7 @@ using System.Net;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Networking.Dns;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.Pods;
 

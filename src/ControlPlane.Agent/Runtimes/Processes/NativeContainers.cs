@@ -3,7 +3,7 @@ using System.Globalization;
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Runtimes.Containers;

@@ -3,7 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Runtimes.Containers;

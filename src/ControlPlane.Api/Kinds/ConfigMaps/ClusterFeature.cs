@@ -121,6 +121,18 @@ public sealed record ClusterFeature(string Name, string Description)
         "Apply the redirects, rewrites and regular expressions in the annotations of Ingresses",
         check: "Check `kubectl get ingresses -A -o yaml` for nginx's annotations; Helm charts often set some");
 
+    internal static ClusterFeature IngressNginx { get; } = Add(ProductRelease.V06, "ingress-nginx",
+        "Serve the class `nginx`, and apply its CORS, body size and header snippets",
+        check: "It publishes the Ingresses that `doctor` lists for their class or snippet, and rejects larger uploads");
+
+    internal static ClusterFeature WholeGangs { get; } = Add(ProductRelease.V06, "whole-gangs",
+        "Stop a gang with `disruptionMode: all` as a whole, and start it again as a whole",
+        check: "When one member is preempted, evicted or fails, the others are deleted too");
+
+    internal static ClusterFeature UsageByUser { get; } = Add(ProductRelease.V06, "usage-by-user",
+        "Store each user's part of a queue's usage",
+        check: "Whoever may read `queueusages`, by default every team, sees the names and hours of users");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 
@@ -129,6 +141,9 @@ public sealed record ClusterFeature(string Name, string Description)
 
     /// <summary>Lets the version floor rise to 6. Disabling it does not lower the floor.</summary>
     internal static ClusterFeature VersionLevel6 { get; } = AddVersionLevel(ProductRelease.V05, ProductRelease.V04);
+
+    /// <summary>Lets the version floor rise to 7. Disabling it does not lower the floor.</summary>
+    internal static ClusterFeature VersionLevel7 { get; } = AddVersionLevel(ProductRelease.V06, ProductRelease.V05);
 
     /// <summary>The first release whose servers know this feature.</summary>
     internal ProductRelease Release { get; private init; } = ProductRelease.V02;
@@ -141,22 +156,7 @@ public sealed record ClusterFeature(string Name, string Description)
 
     /// <summary>Returns whether the feature is on. The switch of a version level includes the lower levels.</summary>
     /// <param name="switches">The ConfigMap <see cref="Key"/>, or null if it does not exist.</param>
-    public bool IsEnabledIn(ConfigMap? switches) =>
-        IsVersionLevel ? HighestLevelIn(switches) >= Release.VersionLevel : IsSetIn(switches);
-
-    /// <summary>Returns the highest version level whose switch is on, or 0.</summary>
-    internal static int HighestLevelIn(ConfigMap? switches)
-    {
-        var highest = 0;
-        foreach (var row in Rows)
-        {
-            if (row.IsVersionLevel && row.IsSetIn(switches)) highest = Math.Max(highest, row.Release.VersionLevel);
-        }
-
-        return highest;
-    }
-
-    private bool IsSetIn(ConfigMap? switches) => switches?.Data?.GetValueOrDefault(Name) == "true";
+    public bool IsEnabledIn(ConfigMap? switches) => new ClusterSettings(switches?.Data).IsEnabled(this);
 
     private static ClusterFeature Add(
         ProductRelease release, string name, string description, string check, bool isVersionLevel = false)

@@ -14,4 +14,6 @@ internal sealed record ProductRelease(string Name, int VersionLevel)
     public static ProductRelease V04 { get; } = new("0.4", VersionLevel: 5);
 
     public static ProductRelease V05 { get; } = new("0.5", VersionLevel: 6);
+
+    public static ProductRelease V06 { get; } = new("0.6", VersionLevel: 7);
 }

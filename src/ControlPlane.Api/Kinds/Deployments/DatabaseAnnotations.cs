@@ -11,4 +11,13 @@ internal static class DatabaseAnnotations
 
     /// <summary>On a standby's claim: the time until which it keeps data that a restore has replaced.</summary>
     public const string KeptUntil = "controlplane.dev/database-kept-until";
+
+    /// <summary>On the claims of a deleted DatabaseServer: the time after which the controller deletes them.</summary>
+    public const string DeleteAfter = "controlplane.dev/database-delete-after";
+
+    /// <summary>On a claim that is not current: <c>incomplete</c> during an upgrade, or <c>replaced</c>.</summary>
+    public const string Upgrade = "controlplane.dev/database-upgrade";
+
+    /// <summary>On an app's lock: its holder leaves the databases to the controller, which otherwise pauses.</summary>
+    public const string Delegated = "controlplane.dev/database-delegated";
 }

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
 
@@ -7,7 +8,7 @@ namespace ControlPlane.Api.Kinds.Ingresses;
 internal static class FloatingAddress
 {
     /// <summary>The key in the ConfigMap of the feature switches.</summary>
-    public const string Setting = "floating-address";
+    public const string Setting = ClusterSettings.FloatingAddressKey;
 
     /// <summary>Selects the nodes that may hold the address.</summary>
     public const string CandidateSelector = $"{BuiltInIngress.NodeLabel}=true";
@@ -15,14 +16,15 @@ internal static class FloatingAddress
     /// <summary>The path at which the ingress proxy reports whether its node should get visitors.</summary>
     public const string HealthPath = "/.controlplane/healthz";
 
-    /// <summary>Returns the setting, which may be any string, or null if there is none.</summary>
-    public static string? Of(ConfigMap? switches) =>
-        switches?.Data?.GetValueOrDefault(Setting) is { } text and not ("" or "none") ? text : null;
-
     public static bool IsCandidate(Node node) =>
         node.Metadata.Labels?.GetValueOrDefault(BuiltInIngress.NodeLabel) == "true";
 
     /// <summary>Returns whether a node last reported that it runs keepalived for an address.</summary>
     public static bool CanHold(Node node, string? address) =>
         IsCandidate(node) && FloatingReport.Of(node) is { Error: null } report && report.Address == address;
+
+    /// <summary>Returns the warning about LoadBalancer Services, or null unless the address is public.</summary>
+    public static string? ExposureOf(string? address) => address is null || !PrivateRanges.IsPublic(address) ? null
+        : $"the floating address {address} is public, so anyone reaches the ports of LoadBalancer Services; "
+            + "set loadBalancerSourceRanges, to 0.0.0.0/0 if that is intended";
 }

@@ -24,6 +24,7 @@ public sealed class IngressClaims
     private readonly Dictionary<string, HashSet<string?>> _assignees = [];
     private readonly HashSet<(string?, string)> _overBudget = [];
     private readonly bool _isIsolated;
+    private ClusterSettings _settings = ClusterSettings.Absent;
 
     private IngressClaims(List<IngressView> served)
     {
@@ -80,18 +81,22 @@ public sealed class IngressClaims
     internal IReadOnlyList<IngressView> OverBudget { get; } = [];
 
     /// <summary>Whether the feature is on that <see cref="RoutingRules"/> need.</summary>
-    internal bool HasRoutingRules { get; private set; }
+    internal bool HasRoutingRules => _settings.IsEnabled(ClusterFeature.IngressRedirects);
 
     /// <summary>Applies the rules of tenant isolation if that feature is enabled, and otherwise those of age.</summary>
-    /// <param name="served">The result of <see cref="BuiltInIngress.Select"/>.</param>
+    /// <param name="served">The result of <c>BuiltInIngress.Select</c>.</param>
     /// <param name="features">The ConfigMap <see cref="ClusterFeature.Key"/>, or null.</param>
     /// <param name="records">Leases of <c>kube-system</c>, among them the last <see cref="Records"/>.</param>
     public static IngressClaims Of(
-        List<IngressView> served, ConfigMap? features, IEnumerable<Namespace> namespaces, IEnumerable<Lease> records)
+        List<IngressView> served, ConfigMap? features, IEnumerable<Namespace> namespaces, IEnumerable<Lease> records) =>
+        Of(served, new ClusterSettings(features?.Data), namespaces, records);
+
+    internal static IngressClaims Of(List<IngressView> served, ClusterSettings settings,
+        IEnumerable<Namespace> namespaces, IEnumerable<Lease> records)
     {
-        var isIsolated = ClusterFeature.TenantIsolation.IsEnabledIn(features);
+        var isIsolated = settings.IsEnabled(ClusterFeature.TenantIsolation);
         var claims = isIsolated ? new IngressClaims(served, namespaces, records) : ByAge(served);
-        claims.HasRoutingRules = ClusterFeature.IngressRedirects.IsEnabledIn(features);
+        claims._settings = settings;
         return claims;
     }
 
@@ -132,6 +137,9 @@ public sealed class IngressClaims
         .SelectMany(one => new[] { UidClaimOf(one), SizeClaimOf(one) }, (one, claim) => (one.Metadata.Namespace, claim))
         .Concat(_owners.Select(owner => (Namespace: owner.Value, claim: owner.Key)))
         .GroupBy(one => one.Namespace!, one => one.claim, ClaimRecord.For);
+
+    internal IngressPolicy PolicyOf(IngressView ingress) =>
+        IngressPolicy.Of(ingress, _settings, host => Serves(ingress, host));
 
     /// <summary>Returns the names of <c>from-to-www-redirect</c>. They never take a name from an Ingress.</summary>
     internal IEnumerable<(string Alias, string Host)> WwwAliasesOf(IngressView ingress)

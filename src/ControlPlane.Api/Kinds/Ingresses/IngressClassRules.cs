@@ -22,6 +22,7 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
     internal override void Check(ObjectCheck document)
     {
         ListAnnotation.Validate(document, IngressClassView.TrustedProxiesAnnotation, ValueSyntax.Cidr);
+        ListAnnotation.Validate(document, IngressClassView.ProxyProtocolAnnotation, ValueSyntax.Cidr);
         AcmeSettings.Validate(document);
         var spec = document.ChildOrEmpty("spec");
         if (!spec.Has("controller")) spec.Required("controller");

@@ -14,6 +14,9 @@ public sealed record IngressClassView : IResource<IngressClassView>
     /// <summary>The CIDRs, separated by commas, of the balancers whose forwarded headers the proxy keeps.</summary>
     public const string TrustedProxiesAnnotation = "controlplane.dev/trusted-proxies";
 
+    /// <summary>The CIDRs of TCP balancers, whose PROXY protocol header names the visitor.</summary>
+    internal const string ProxyProtocolAnnotation = "controlplane.dev/proxy-protocol-from";
+
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("networking.k8s.io", "v1", "ingressclasses");
 
     public static JsonTypeInfo<IngressClassView> TypeInfo =>

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Rules;
 
@@ -11,6 +12,8 @@ namespace ControlPlane.Api.Kinds.Ingresses;
 internal sealed class IngressPolicy
 {
     public const string Nginx = "nginx.ingress.kubernetes.io/";
+
+    public const string CanaryAnnotation = $"{Nginx}canary";
 
     /// <summary>Lists annotations that count as absent, which accepts the risk of serving without them.</summary>
     public const string IgnoreAnnotation = "controlplane.dev/ignore-annotations";
@@ -29,14 +32,15 @@ internal sealed class IngressPolicy
 
     /// <summary>Reasons of events.</summary>
     public const string DeniedReason = "AccessDenied", NotEnforcedReason = "RulesNotEnforced",
-        EnforcedReason = "RulesEnforced";
+        EnforcedReason = "RulesEnforced", NoClassReason = "NoIngressClass";
 
     public const string OutdatedProxy = "a proxy of an earlier release ignores access rules, and serves everyone";
 
     public const string OutdatedProxyRemedy = "upgrade the ingress nodes, and run: "
         + $"kubectl -n {BuiltInIngress.Namespace} rollout restart daemonset/{BuiltInIngress.Name}";
 
-    private static readonly ConditionalWeakTable<IngressView, IngressPolicy> Cache = [];
+    private static readonly ConditionalWeakTable<IngressView, IngressPolicy>
+        Cache = [], NginxCache = [], LoginHostCache = [];
 
     public string? Namespace { get; init; }
 
@@ -62,11 +66,27 @@ internal sealed class IngressPolicy
     /// <summary>Null if there are none.</summary>
     public RoutingRules? Routing { get; init; }
 
+    /// <summary>Null if there are none.</summary>
+    public MessageRules? Messages { get; init; }
+
+    /// <summary>If true, the Ingress has neither routes nor rules.</summary>
+    public bool IsCanary { get; init; }
+
     public bool RestrictsAccess => Denials.Count > 0 || Allowlist is not null || Denylist is not null
         || BasicAuth is not null || ForwardAuth is not null || MaintenancePage is not null;
 
+    /// <summary>Returns the rules that apply without the feature <c>ingress-nginx</c>.</summary>
     public static IngressPolicy Of(IngressView ingress) =>
-        Cache.GetValue(ingress, static one => new IngressPolicyReader(one).Read());
+        Cache.GetValue(ingress, static one => new IngressPolicyReader(one, false, false).Read());
+
+    /// <param name="isOwnHost">Returns whether the namespace of the Ingress serves exactly this name.</param>
+    public static IngressPolicy Of(IngressView ingress, ClusterSettings settings, Func<string, bool> isOwnHost)
+    {
+        if (!settings.IsEnabled(ClusterFeature.IngressNginx)) return Of(ingress);
+        var policy = LoginHostCache.GetValue(ingress, static one => new IngressPolicyReader(one, true, true).Read());
+        if (policy.ForwardAuth is not { IsLoginHost: true, Host: { } host } || isOwnHost(host)) return policy;
+        return NginxCache.GetValue(ingress, static one => new IngressPolicyReader(one, true, false).Read());
+    }
 
     /// <summary>Returns the Secrets that the proxy reads for an Ingress: those of TLS, and the passwords.</summary>
     public static IEnumerable<string> SecretsOf(IngressView ingress) =>
@@ -111,6 +131,9 @@ internal sealed record ForwardAuthRule(string? Host, IngressServiceBackend? Serv
     public string[] IdentityHeaders { get; init; } = [];
 
     public bool AlwaysSetsCookie { get; init; }
+
+    /// <summary>Whether the host is not one of the protected Ingress.</summary>
+    public bool IsLoginHost { get; init; }
 }
 
 /// <summary>The rules that do not restrict access. They need the feature <c>ingress-redirects</c>.</summary>

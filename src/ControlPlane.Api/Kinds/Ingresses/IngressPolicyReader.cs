@@ -8,13 +8,11 @@ using ControlPlane.Api.Schemas;
 namespace ControlPlane.Api.Kinds.Ingresses;
 
 /// <summary>Reads one <see cref="IngressPolicy"/>. An annotation that no step consumes denies or warns.</summary>
-internal sealed partial class IngressPolicyReader(IngressView ingress)
+/// <param name="hasNginxRules">Whether the feature <c>ingress-nginx</c> is on.</param>
+/// <param name="hasLoginHost">Whether another Ingress of the namespace serves the host of <c>auth-url</c>.</param>
+internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasNginxRules, bool hasLoginHost)
 {
     private const int IdentityHeadersMax = 32;
-
-    // A service that set these could change where a request ends, or which site the pod serves.
-    private static readonly string[] FramingHeaders =
-        ["host", "content-length", "transfer-encoding", "connection", "upgrade", "te", "expect"];
 
     private readonly SortedDictionary<string, string> _unread = new(StringComparer.Ordinal);
     private readonly List<AnnotationProblem> _denials = [], _ineffective = [];
@@ -24,12 +22,19 @@ internal sealed partial class IngressPolicyReader(IngressView ingress)
 
     public IngressPolicy Read()
     {
+        if (hasNginxRules && ingress.IsCanary)
+        {
+            const string Reason = "requests are not split, so a canary gets none";
+            return new() { IsCanary = true, Ineffective = [new(IngressPolicy.CanaryAnnotation, Reason)] };
+        }
+
         var ignored = ListAnnotation.Split(Annotations.GetValueOrDefault(IngressPolicy.IgnoreAnnotation)).ToHashSet();
         foreach (var (key, value) in Annotations)
         {
             if (ForeignAnnotations.IsForeign(key) && !ignored.Contains(key)) _unread[key] = value?.Trim() ?? "";
         }
 
+        if (!ingress.IsCanary) ReadFlag("canary");
         var policy = new IngressPolicy
         {
             Namespace = ingress.Metadata.Namespace,
@@ -40,19 +45,31 @@ internal sealed partial class IngressPolicyReader(IngressView ingress)
             SatisfiesAny = Read("satisfy", text => text is "any" or "all", "any or all", _ineffective) == "any",
             MaintenancePage = Annotations.GetValueOrDefault(IngressPolicy.MaintenanceAnnotation),
             Routing = ReadRouting(),
+            Messages = hasNginxRules ? ReadMessageRules() : null,
             Denials = _denials,
             Ineffective = _ineffective,
         };
+        var switched = hasNginxRules ? [] : FindSwitchedKeys();
         foreach (var (key, value) in _unread)
         {
+            var reason = "the built-in ingress does not apply it";
+            if (switched.Contains(key)) reason += $" until you run `{BuiltInIngress.EnableNginx}`";
             if (ForeignAnnotations.MayRestrict(key, value))
             {
-                _denials.Add(new(key, "it may restrict access, and the built-in ingress does not apply it"));
+                _denials.Add(new(key, $"it may restrict access, and {reason}"));
             }
-            else _ineffective.Add(new(key, "the built-in ingress does not apply it"));
+            else _ineffective.Add(new(key, reason));
         }
 
         return policy;
+    }
+
+    // The annotations that only lack the feature.
+    private HashSet<string> FindSwitchedKeys()
+    {
+        if (_unread.Count == 0 || ingress.IsCanary) return [];
+        var full = new IngressPolicyReader(ingress, hasNginxRules: true, hasLoginHost: false).Read();
+        return [.. _unread.Keys.Except(full.Denials.Concat(full.Ineffective).Select(problem => problem.Key))];
     }
 
     private static AnnotationProblem Invalid(string name, string value, string expected) =>
@@ -143,8 +160,7 @@ internal sealed partial class IngressPolicyReader(IngressView ingress)
         };
 
         static bool AreIdentityHeaders(string[] names) => names.Length <= IdentityHeadersMax
-            && names.All(name => Word().IsMatch(name))
-            && !names.Any(name => FramingHeaders.Contains(name.ToLowerInvariant().Replace('_', '-')));
+            && names.All(HeaderSnippet.MaySet);
     }
 
     private ForwardAuthRule? ParseAuthUrl(string url)
@@ -158,7 +174,11 @@ internal sealed partial class IngressPolicyReader(IngressView ingress)
         var service = host.Split('.')[0];
         var qualified = $"{service}.{ingress.Metadata.Namespace}";
         string[] names = [service, qualified, $"{qualified}.svc", $"{qualified}.svc.{ClusterNetwork.Domain}"];
-        if (parts["scheme"].Value != "http" || !names.Contains(host.TrimEnd('.'))) return null;
+        if (parts["scheme"].Value != "http" || !names.Contains(host.TrimEnd('.')))
+        {
+            return hasLoginHost && !parts["port"].Success ? new(host, null, target) { IsLoginHost = true } : null;
+        }
+
         var port = new IngressServicePort(Number: int.TryParse(parts["port"].Value, out var number) ? number : 80);
         return new(host, new IngressServiceBackend(service, port), target);
     }
@@ -180,8 +200,8 @@ internal sealed partial class IngressPolicyReader(IngressView ingress)
             HostRedirects = ReadHostRedirects(),
             RedirectsWww = ReadFlag("from-to-www-redirect"),
             HttpsHosts = ReadHttpsHosts(),
-            AppRoot = Read("app-root", path => path is ['/', _, ..] && UrlTemplate.IsValid(path), "a path below /",
-                _ineffective),
+            AppRoot = Read("app-root", path => path is ['/', _, ..] && UrlTemplate.IsValid(path),
+                $"a path below / {UrlTemplate.Variables}", _ineffective),
             RewriteTarget = target,
             UsesPatterns = ReadFlag("use-regex") || target is not null,
         };

@@ -38,6 +38,9 @@ public sealed record IngressView : IResource<IngressView>
     [JsonIgnore]
     public IEnumerable<string> SecretNames => (Spec.Tls ?? []).Select(tls => tls.SecretName).OfType<string>();
 
+    internal bool IsCanary =>
+        bool.TryParse(Metadata.Annotations?.GetValueOrDefault(IngressPolicy.CanaryAnnotation), out var flag) && flag;
+
     /// <summary>Returns the names and wildcards that have a TLS Secret. "" stands for all hosts.</summary>
     internal HashSet<string> TlsHosts() => [.. (Spec.Tls ?? []).Where(tls => tls.SecretName is not null)
         .SelectMany(tls => (tls.Hosts ?? []).DefaultIfEmpty(""))];

@@ -14,9 +14,11 @@ internal static partial class PasswordFile
     {
         var users = new Dictionary<string, string>();
         if (secret is not { Type: null or "Opaque", Data: { } data }) return users;
+        ReadOnlySpan<byte> file = data.GetValueOrDefault(Key);
+        if (file.StartsWith(Encoding.UTF8.Preamble)) file = file[Encoding.UTF8.Preamble.Length..];
         var lines = isMap
             ? data.Select(entry => $"{entry.Key}:{Encoding.Latin1.GetString(entry.Value)}")
-            : Encoding.Latin1.GetString(data.GetValueOrDefault(Key) ?? []).Split('\n');
+            : Encoding.Latin1.GetString(file).Split('\n');
         foreach (var line in lines.Where(line => !line.StartsWith('#')))
         {
             if (line.TrimEnd('\r', '\n').Split(':', 3) is [not "" and var user, var hash, ..]) users.TryAdd(user, hash);

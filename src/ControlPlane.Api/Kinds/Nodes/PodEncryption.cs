@@ -10,8 +10,4 @@ internal static class PodEncryption
 
     /// <summary>The annotation with a node's public key, in Base64.</summary>
     public const string KeyAnnotation = "controlplane.dev/wireguard-key";
-
-    /// <summary>An unknown value counts as on, so that a typo never sends plain text.</summary>
-    public static bool IsEnabledIn(IReadOnlyDictionary<string, string>? switches) =>
-        switches?.GetValueOrDefault(Setting) is not (null or "" or None);
 }

@@ -14,12 +14,23 @@ internal sealed class QueueUsageRules : KindRules
 
     internal override void Check(ObjectCheck document)
     {
+        document.AtMost("intervals", QueueUsage.IntervalsMax);
+        foreach (var interval in document.Items("intervals"))
+        {
+            interval.NotNegative("cpuMilliSeconds", "memoryMiBSeconds", "gpuMilliSeconds", "preemptedPods");
+        }
+
         document.AtMost("days", QueueUsage.DaysMax);
         document.UniqueBy("days", "date");
         foreach (var day in document.Items("days"))
         {
             day.RequireSyntax("date", text => UsagePeriod.DayOf(text) is null ? "must be like 2026-03-14" : null);
             day.NotNegative("cpuMilliSeconds", "memoryMiBSeconds", "gpuMilliSeconds");
+            day.AtMost("users", QueueUsage.UsersMax);
+            foreach (var user in day.Items("users"))
+            {
+                user.NotNegative("cpuMilliSeconds", "memoryMiBSeconds", "gpuMilliSeconds");
+            }
         }
     }
 }

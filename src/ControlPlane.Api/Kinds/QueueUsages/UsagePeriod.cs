@@ -32,14 +32,24 @@ internal sealed record UsagePeriod(DateOnly First, DateOnly Last)
 
     public UsageHours HoursOf(QueueUsage usage)
     {
-        var days = usage.Days.Where(day => DayOf(day.Date) is { } date && date >= First && date <= Last).ToList();
+        var days = usage.Days.Where(Includes).ToList();
         return new(usage.Metadata.Name,
             Cpu: days.Sum(day => day.CpuMilliSeconds / 1000.0) / SecondsPerHour,
             MemoryGiB: days.Sum(day => day.MemoryMiBSeconds / 1024.0) / SecondsPerHour,
             Gpu: days.Sum(day => day.GpuMilliSeconds / 1000.0) / SecondsPerHour);
     }
 
+    /// <summary>Returns the hours of each recorded user, by name.</summary>
+    public IEnumerable<(string User, UsageHours Hours)> HoursByUserOf(QueueUsage usage) => usage.Days.Where(Includes)
+        .SelectMany(day => day.Users ?? []).GroupBy(user => user.Name).OrderBy(days => days.Key, StringComparer.Ordinal)
+        .Select(days => (days.Key, new UsageHours(usage.Metadata.Name,
+            Cpu: days.Sum(day => day.CpuMilliSeconds / 1000.0) / SecondsPerHour,
+            MemoryGiB: days.Sum(day => day.MemoryMiBSeconds / 1024.0) / SecondsPerHour,
+            Gpu: days.Sum(day => day.GpuMilliSeconds / 1000.0) / SecondsPerHour)));
+
     public override string ToString() => First == Last ? Format(First) : $"{Format(First)}..{Format(Last)}";
+
+    private bool Includes(QueueUsageDay day) => DayOf(day.Date) is { } date && date >= First && date <= Last;
 
     private static UsagePeriod? ParseEnd(string text, DateOnly today)
     {

@@ -16,6 +16,9 @@ public sealed record Queue : IResource<Queue>
     /// <summary>The label that assigns a namespace to a queue.</summary>
     public const string NamespaceLabel = "controlplane.dev/queue";
 
+    /// <summary>The annotation with the user who created a Job, a WorkflowRun or a pod, or its controller.</summary>
+    internal const string SubmitterAnnotation = "controlplane.dev/submitter";
+
     /// <summary>The queue for namespaces without the label. It exists even if there is no such object.</summary>
     public const string DefaultName = "default";
 
@@ -63,6 +66,24 @@ public sealed record QueueSpec
     /// </summary>
     [Field(Since = 4)]
     public bool? Revocable { get; init; }
+
+    /// <summary>The time limits of the pods that run to completion, here and in descendant queues.</summary>
+    [Field(Since = 7)]
+    public QueueRunTime? RunTime { get; init; }
+
+    /// <summary>The order at equal priority: turns between users, which is the default, or age.</summary>
+    [Field(Since = 7)]
+    public string? Order { get; init; }
+}
+
+/// <summary>How long a pod may run, from its start. It becomes the activeDeadlineSeconds of new pods.</summary>
+public sealed record QueueRunTime
+{
+    /// <summary>The limit of a pod without a deadline, such as 4h. Defaults to the parent's, or to max.</summary>
+    public string? Default { get; init; }
+
+    /// <summary>The longest limit, such as 24h. Within it, other Jobs do not preempt a pod for their share.</summary>
+    public string? Max { get; init; }
 }
 
 /// <summary>The queue's usage, entitlement and pending demand.</summary>
@@ -89,6 +110,63 @@ internal sealed record QueueStatus
     /// <summary>The decayed usage by which sibling queues take turns.</summary>
     [Field(Since = 6)]
     public QueuePastUsage? PastUsage { get; init; }
+
+    /// <summary>The capacity of the whole cluster. Only the queue named default has it.</summary>
+    [Field(Since = 7)]
+    public QueuePool? Pool { get; init; }
+
+    /// <summary>The cluster's reservation, if a pod or gang of this queue holds it.</summary>
+    [Field(Since = 7)]
+    public QueueReservation? Reservation { get; init; }
+
+    /// <summary>The number of its pods that the scheduler has preempted, without those of descendant queues.</summary>
+    [Field(Since = 7)]
+    public long? PreemptedPods { get; init; }
+
+    /// <summary>The amount of each resource to which it is entitled. The entitlement is their dominant share.</summary>
+    [Field(Since = 7)]
+    [JsonConverter(typeof(QuantityMapConverter))]
+    public IReadOnlyDictionary<string, string>? Entitled { get; init; }
+}
+
+/// <summary>The capacity that all queues share.</summary>
+internal sealed record QueuePool
+{
+    /// <summary>The allocatable resources of all nodes.</summary>
+    [JsonConverter(typeof(QuantityMapConverter))]
+    public IReadOnlyDictionary<string, string>? Total { get; init; }
+
+    /// <summary>What is neither requested nor reserved, on ready and uncordoned nodes.</summary>
+    [JsonConverter(typeof(QuantityMapConverter))]
+    public IReadOnlyDictionary<string, string>? Free { get; init; }
+
+    /// <summary>For each resource, the most that any one node has.</summary>
+    [JsonConverter(typeof(QuantityMapConverter))]
+    public IReadOnlyDictionary<string, string>? LargestNode { get; init; }
+
+    /// <summary>Of the queues that wait for capacity, the one whose turn it is after the reservation.</summary>
+    public string? NextQueue { get; init; }
+}
+
+/// <summary>Capacity that is kept for a gang or a large pod as it becomes free.</summary>
+internal sealed record QueueReservation
+{
+    /// <summary>The UID of the pod, or of the gang's first pod.</summary>
+    public string? PodUid { get; init; }
+
+    /// <summary>When the reservation was made.</summary>
+    public DateTimeOffset? Since { get; init; }
+
+    /// <summary>What the holder needs.</summary>
+    [JsonConverter(typeof(QuantityMapConverter))]
+    public IReadOnlyDictionary<string, string>? Requested { get; init; }
+
+    /// <summary>The part of that on which no other pod runs.</summary>
+    [JsonConverter(typeof(QuantityMapConverter))]
+    public IReadOnlyDictionary<string, string>? Collected { get; init; }
+
+    /// <summary>The holder's latest start if nothing outranks it. Unset unless time limits determine it.</summary>
+    public DateTimeOffset? StartsBy { get; init; }
 }
 
 /// <summary>A queue's usage as an average in which earlier times count less.</summary>

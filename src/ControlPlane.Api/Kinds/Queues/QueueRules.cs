@@ -57,7 +57,9 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         var spec = document.ChildOrEmpty("spec");
         spec.Between("weight", 1, WeightMax);
         spec.Between("overtaking", 0, OvertakingMax);
+        spec.OneOf("order", "turns", "age");
         spec.OneOf("tier", "production", "standard", "preemptible");
+        if (spec.Child("runTime") is { } runTime) CheckRunTime(runTime);
         var guarantee = AmountsOf(spec, "guarantee");
         var limit = AmountsOf(spec, "limit");
         foreach (var (resource, amount) in guarantee)
@@ -84,6 +86,22 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         document.At("status", "waiting", "pods")?.ToString() ?? "0",
         Cell.Age(document, now),
     ];
+
+    private static void CheckRunTime(ObjectCheck runTime)
+    {
+        if (SecondsOf("default") > SecondsOf("max"))
+        {
+            runTime.Invalid("default", $"must be at most max, which is {runTime.Text("max")}");
+        }
+
+        long? SecondsOf(string field)
+        {
+            if (runTime.Value.TextOrNull(field) is not { } duration) return null;
+            var seconds = RunTimeLimits.SecondsOf(duration);
+            if (seconds is null) runTime.Invalid(field, "must be a duration from 1s to 365d, such as 90m, 4h or 2d");
+            return seconds;
+        }
+    }
 
     private static SortedDictionary<string, Quantity> AmountsOf(ObjectCheck spec, string field)
     {

@@ -13,9 +13,11 @@ namespace ControlPlane.Api.Kinds.Services;
 public sealed record ExternalIpRanges(string Setting)
 {
     /// <summary>The key in the ConfigMap <see cref="ClusterFeature.Key"/>, which agents watch.</summary>
-    public const string Key = "external-ip-ranges";
+    public const string Key = ClusterSettings.ExternalIpRangesKey;
 
-    public static ExternalIpRanges Of(ConfigMap? switches) => new(switches?.Data?.GetValueOrDefault(Key) ?? "");
+    public static ExternalIpRanges Of(ConfigMap? switches) => Of(new ClusterSettings(switches?.Data));
+
+    internal static ExternalIpRanges Of(ClusterSettings settings) => new(settings.ExternalIpCidrs);
 
     /// <summary>Returns the addresses that are in one of the ranges.</summary>
     public IEnumerable<string> Allowed(IEnumerable<string> addresses)

@@ -18,6 +18,9 @@ internal static class DatabaseMembers
     /// <summary>Patroni sets it on its pod: <see cref="Primary"/> or <c>replica</c>.</summary>
     public const string RoleLabel = "controlplane.dev/database-role";
 
+    /// <summary>In Patroni's ConfigMap: the volume that the first member had when a restore began.</summary>
+    public const string RestoreKey = "volume-before-restore";
+
     public const string Primary = "primary", First = "a";
 
     public static IReadOnlyList<string> Added { get; } = ["b", "c"];

@@ -141,7 +141,7 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
         return sum;
     }
 
-    private static string QueueOf(Record @namespace) =>
+    internal static string QueueOf(Record @namespace) =>
         MetadataReader.Labels(@namespace.Value.Span)?.GetValueOrDefault(Queue.NamespaceLabel) is { Length: > 0 } name
             ? name : Queue.DefaultName;
 

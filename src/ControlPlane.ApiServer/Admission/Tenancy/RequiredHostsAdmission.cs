@@ -10,13 +10,9 @@ using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission.Tenancy;
 
-/// <summary>Lets a client find out with a dry run whether a host is free, which it may not be able to read.</summary>
-public static class RequiredHosts
-{
-    public const string Annotation = "controlplane.dev/require-hosts";
-}
-
-/// <summary>Rejects an Ingress with <see cref="RequiredHosts"/> if it adds a host of another namespace.</summary>
+/// <summary>
+/// Rejects an Ingress with <see cref="HostAnnotations.Required"/> if it adds a host of another namespace.
+/// </summary>
 internal sealed class RequiredHostsAdmission(PipelineContext context) : AdmissionPlugin
 {
     public override bool Handles(in AdmissionTarget target) =>
@@ -24,15 +20,16 @@ internal sealed class RequiredHostsAdmission(PipelineContext context) : Admissio
 
     public override void Validate(AdmissionRequest request)
     {
-        if (request.Object.Text("metadata", "annotations", RequiredHosts.Annotation) != "true") return;
+        if (request.Object.Text("metadata", "annotations", HostAnnotations.Required) != "true") return;
         var ingress = request.Object.Deserialize(IngressView.TypeInfo)!;
         var added = ingress.Hosts.Except(request.OldObject?.Deserialize(IngressView.TypeInfo)!.Hosts ?? []).ToList();
-        if (added.Count == 0 || BuiltInIngress.Select([ingress], All<IngressClassView>()).Count == 0) return;
+        var settings = request.View.Settings();
+        if (added.Count == 0 || BuiltInIngress.Select([ingress], All<IngressClassView>(), settings).Count == 0) return;
 
         // Last, so that an older Ingress does not pass by taking the host from a newer one.
         var others = All<IngressView>().Where(other => other.Metadata.Uid != ingress.Metadata.Uid);
-        var claims = IngressClaims.Of([.. BuiltInIngress.Select(others, All<IngressClassView>()), ingress],
-            request.View.Switches(), All<Namespace>(), All<Lease>(BuiltInIngress.Namespace));
+        var claims = IngressClaims.Of([.. BuiltInIngress.Select(others, All<IngressClassView>(), settings), ingress],
+            settings, All<Namespace>(), All<Lease>(BuiltInIngress.Namespace));
         if (claims.IsOverBudget(ingress) || added.Find(one => !claims.Serves(ingress, one)) is not { } host) return;
         throw ApiErrors.Forbidden(IngressView.Resource, request.Name,
             $"the host {host} belongs to another namespace; use another, or ask an administrator to assign this one");

@@ -3,12 +3,15 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Admission.Tenancy;
@@ -68,6 +71,9 @@ internal static class ReservedNames
         new(Pod.Resource, Reclaiming.RevocableAnnotation, ReservedFor.Scheduler) { IsFinal = true },
         // Pod Security checks it only on create.
         new(Pod.Resource, DynamicPorts.Annotation, ReservedFor.Creator),
+        new(Pod.Resource, Queue.SubmitterAnnotation, ReservedFor.System),
+        new(Job.Resource, Queue.SubmitterAnnotation, ReservedFor.System),
+        new(WorkflowRun.Resource, Queue.SubmitterAnnotation, ReservedFor.System),
         new(Framework.Resource, "controlplane.dev/mesos-principal", ReservedFor.Creator),
         new(Node.Resource, Node.AgentAnnotation, ReservedFor.Agent),
         new(Node.Resource, PodEncryption.KeyAnnotation, ReservedFor.Agent),

@@ -14,9 +14,13 @@ internal readonly record struct Amounts(double CpuMilli, double MemoryMiB, doubl
 internal sealed class DailyUsage
 {
     private readonly Dictionary<DateOnly, Amounts> _days = [];
+    private readonly Dictionary<string, DailyUsage> _users = [];
 
     /// <summary>The end of the last period.</summary>
     public DateTimeOffset End { get; private set; }
+
+    /// <summary>Stays empty below version level 7.</summary>
+    public RecentUsage Recent { get; } = new();
 
     public void Add(Amounts held, DateTimeOffset from, DateTimeOffset to)
     {
@@ -26,6 +30,17 @@ internal sealed class DailyUsage
             var seconds = Math.Min((to.UtcDateTime - start).TotalSeconds, (start.Date.AddDays(1) - start).TotalSeconds);
             var day = DateOnly.FromDateTime(start);
             _days[day] = _days.GetValueOrDefault(day).Plus(held, seconds);
+        }
+    }
+
+    /// <summary>Attributes a part of what was added for the same period to users.</summary>
+    public void AddUsers(IReadOnlyDictionary<string, Amounts> held, DateTimeOffset from, DateTimeOffset to)
+    {
+        foreach (var (user, amounts) in held)
+        {
+            var name = user[..Math.Min(user.Length, QueueUsage.UserNameLengthMax)];
+            if (!_users.TryGetValue(name, out var usage)) _users.Add(name, usage = new());
+            usage.Add(amounts, from, to);
         }
     }
 
@@ -43,9 +58,30 @@ internal sealed class DailyUsage
                 CpuMilliSeconds = (long)Math.Round(known.CpuMilliSeconds + amounts.CpuMilli),
                 MemoryMiBSeconds = (long)Math.Round(known.MemoryMiBSeconds + amounts.MemoryMiB),
                 GpuMilliSeconds = (long)Math.Round(known.GpuMilliSeconds + amounts.GpuMilli),
+                Users = _users.Count == 0 ? known.Users : UsersOn(day, known.Users ?? []),
             };
         }
 
-        return [.. byDate.Values.TakeLast(QueueUsage.DaysMax)];
+        var older = byDate.Values.SkipLast(QueueUsage.UserDaysMax).Select(day => day with { Users = null });
+        return [.. older.Concat(byDate.Values.TakeLast(QueueUsage.UserDaysMax)).TakeLast(QueueUsage.DaysMax)];
+    }
+
+    private List<QueueUserUsage> UsersOn(DateOnly day, IReadOnlyList<QueueUserUsage> stored)
+    {
+        var byName = stored.DistinctBy(user => user.Name).ToDictionary(user => user.Name);
+        foreach (var (name, usage) in _users)
+        {
+            if (!usage._days.TryGetValue(day, out var amounts)) continue;
+            var known = byName.GetValueOrDefault(name) ?? new QueueUserUsage { Name = name };
+            byName[name] = known with
+            {
+                CpuMilliSeconds = (long)Math.Round(known.CpuMilliSeconds + amounts.CpuMilli),
+                MemoryMiBSeconds = (long)Math.Round(known.MemoryMiBSeconds + amounts.MemoryMiB),
+                GpuMilliSeconds = (long)Math.Round(known.GpuMilliSeconds + amounts.GpuMilli),
+            };
+        }
+
+        var largestFirst = byName.Values.OrderByDescending(user => (user.GpuMilliSeconds, user.CpuMilliSeconds));
+        return [.. largestFirst.Take(QueueUsage.UsersMax)];
     }
 }

@@ -22,6 +22,9 @@ internal sealed class UsageLedger(ControllerContext context)
     // A sample visits every queue, and a busy loop runs thousands of rounds a second.
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(100);
 
+    // This sample visits every running pod.
+    private static readonly TimeSpan UserSampleInterval = TimeSpan.FromSeconds(1);
+
     // Soon enough to see a first Job in the report.
     private static readonly TimeSpan FirstWriteDelay = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan WriteInterval = TimeSpan.FromMinutes(5);
@@ -30,6 +33,8 @@ internal sealed class UsageLedger(ControllerContext context)
     private static readonly TimeSpan GapMax = 2 * WriteInterval;
 
     private readonly Dictionary<string, Account> _accounts = [];
+    private Dictionary<string, Dictionary<string, Amounts>> _heldByUsers = [];
+    private TimeSpan? _usersSampledAt;
     private TimeSpan? _sampledAt;
     private TimeSpan _checkedAt;
     private DateTimeOffset? _startedAt;
@@ -48,17 +53,34 @@ internal sealed class UsageLedger(ControllerContext context)
         var now = context.Time.GetUtcNow();
         var isFirst = _startedAt is null;
         _startedAt ??= now - elapsed;
-        foreach (var (queue, held) in HeldIn(state))
+        SampleUsers(state, uptime);
+        var heldByQueue = HeldIn(state);
+        var ownByQueue = state.HasLevel7 ? WithoutChildren(heldByQueue) : [];
+        foreach (var (queue, held) in heldByQueue)
         {
-            if (held == default) continue;
-            if (!_accounts.TryGetValue(queue.Name, out var account))
+            var own = ownByQueue.GetValueOrDefault(queue);
+            var preemptedCount = state.History.PreemptedCountOf(queue.Name);
+            var account = _accounts.GetValueOrDefault(queue.Name);
+            var hasNewVictims = state.HasLevel7 && preemptedCount > account?.PreemptedCount;
+            if (held == default && !hasNewVictims) continue;
+            if (account is null)
             {
-                account = new(queue.Name) { DueAt = uptime + FirstWriteDelay, Inherited = isFirst ? held : default };
+                account = new(queue.Name)
+                {
+                    DueAt = uptime + FirstWriteDelay,
+                    Inherited = isFirst ? held : default,
+                    InheritedOwn = isFirst ? own : default,
+                    PreemptedCount = preemptedCount,
+                };
                 _accounts.Add(queue.Name, account);
             }
 
             account.Open ??= new DailyUsage();
             account.Open.Add(held, now - elapsed, now);
+            account.Open.Recent.Add(own, now - elapsed, now);
+            if (state.HasLevel7) account.Open.Recent.AddPreemptions(preemptedCount - account.PreemptedCount, now);
+            account.PreemptedCount = preemptedCount;
+            if (_heldByUsers.TryGetValue(queue.Name, out var users)) account.Open.AddUsers(users, now - elapsed, now);
         }
     }
 
@@ -86,13 +108,14 @@ internal sealed class UsageLedger(ControllerContext context)
     private static Dictionary<QueueNode, Amounts> HeldIn(ClusterState state)
     {
         var tree = state.Queues.Tree;
-        var held = tree.All.ToDictionary(queue => queue, queue => AmountsOf(resource => tree.UsageOf(queue, resource)));
+        var held = tree.All.ToDictionary(
+            queue => queue, queue => AmountsOf(state, resource => tree.UsageOf(queue, resource)));
         var unused = state.InFlight(SchedulingPhase.Nominated).Select(pod => (pod.Queue.Node, pod.Class.Requests))
             .Concat(state.Offers.All.Select(offer => (state.Offers.QueueOf(offer), offer.Requests)))
             .Concat(state.Nominations.All.Select(task => ((QueueNode?)task.Queue, task.Size.Requests)));
         foreach (var (leaf, requests) in unused)
         {
-            var amounts = AmountsOf(resource => NodeTable.AmountOf(requests, resource));
+            var amounts = AmountsOf(state, resource => NodeTable.AmountOf(requests, resource));
             for (var queue = leaf; queue is not null; queue = queue.Parent)
             {
                 if (held.TryGetValue(queue, out var sum)) held[queue] = sum.Plus(amounts, -1);
@@ -100,13 +123,36 @@ internal sealed class UsageLedger(ControllerContext context)
         }
 
         return held;
+    }
 
-        Amounts AmountsOf(Func<int, Int128> amountOf)
+    private static Dictionary<QueueNode, Amounts> WithoutChildren(Dictionary<QueueNode, Amounts> held)
+    {
+        var own = new Dictionary<QueueNode, Amounts>(held);
+        foreach (var (queue, amounts) in held)
         {
-            var sum = default(Amounts);
-            foreach (var resource in tree.Resources) sum = sum.Plus(UnitOf(resource), (double)amountOf(resource));
-            return sum;
+            if (queue.Parent is { } parent && own.TryGetValue(parent, out var sum)) own[parent] = sum.Plus(amounts, -1);
         }
+
+        return own;
+    }
+
+    private static Dictionary<string, Amounts> HeldByUsersOf(ClusterState state, PodQueue queue)
+    {
+        var held = new Dictionary<string, Amounts>();
+        var pods = queue.Assigned.Where(pod => pod.Submitter.Length > 0 && pod.Phase != SchedulingPhase.Nominated);
+        foreach (var ((user, wanted), count) in pods.CountBy(pod => (pod.Submitter, pod.Class)))
+        {
+            var amounts = AmountsOf(state, resource => NodeTable.AmountOf(wanted.Requests, resource));
+            held[user] = held.GetValueOrDefault(user).Plus(amounts, count);
+        }
+
+        return held;
+    }
+
+    private static Amounts AmountsOf(ClusterState state, Func<int, Int128> amountOf)
+    {
+        return state.Queues.Tree.Resources
+            .Aggregate(default(Amounts), (sum, resource) => sum.Plus(UnitOf(resource), (double)amountOf(resource)));
 
         Amounts UnitOf(int resource) => state.Nodes.ResourceName(state.Nodes.RegularOf(resource)) switch
         {
@@ -115,6 +161,14 @@ internal sealed class UsageLedger(ControllerContext context)
             NodeTable.GpuName => new(0, 0, 1),
             _ => default,
         };
+    }
+
+    private void SampleUsers(ClusterState state, TimeSpan uptime)
+    {
+        if (uptime - _usersSampledAt < UserSampleInterval) return;
+        _usersSampledAt = uptime;
+        _heldByUsers = state.Queues.All.Where(queue => queue.HasSubmitters && state.RecordsUsers && state.HasLevel7)
+            .ToDictionary(queue => queue.Name, queue => HeldByUsersOf(state, queue));
     }
 
     private async Task WriteAsync(List<Account> due, CancellationToken cancellationToken)
@@ -150,10 +204,16 @@ internal sealed class UsageLedger(ControllerContext context)
         if (stored?.UpdateTime is { } last && _startedAt is { } start && start - last <= GapMax)
         {
             gap.Add(account.Inherited, last, start);
+            gap.Recent.Add(account.InheritedOwn, last, start);
         }
 
         var usage = stored ?? new QueueUsage { Metadata = new ObjectMeta { Name = account.Queue } };
-        usage = usage with { UpdateTime = batch.End, Days = batch.AddedTo(gap.AddedTo(usage.Days)) };
+        usage = usage with
+        {
+            UpdateTime = batch.End,
+            Days = batch.AddedTo(gap.AddedTo(usage.Days)),
+            Intervals = batch.Recent.AddedTo(gap.Recent.AddedTo(usage.Intervals, batch.End), batch.End),
+        };
         var body = PlanExecutor.Encode(KindJson.ToDocument(usage));
         var query = new WriteQuery(ClusterState.SchedulerName);
         if (stored is null) await context.Client.CreateAsync(key.Resource, null, body, query, cancellationToken);
@@ -169,6 +229,12 @@ internal sealed class UsageLedger(ControllerContext context)
 
         /// <summary>What the queue held when the term started.</summary>
         public Amounts Inherited { get; init; }
+
+        /// <summary>The part of that without child queues.</summary>
+        public Amounts InheritedOwn { get; init; }
+
+        /// <summary>The queue's total at the last sample.</summary>
+        public long PreemptedCount { get; set; }
 
         /// <summary>What the loop adds to, or null.</summary>
         public DailyUsage? Open { get; set; }

@@ -20,6 +20,9 @@ internal sealed class PodSelection(int number, ImmutableArray<PodTerm> terms, bo
 
     public PodSet Pods { get; } = new();
 
+    /// <summary>A label that every selected pod has, or null if the terms require none.</summary>
+    public (string Key, string Value)? Label { get; set; }
+
     public ImmutableArray<PodTerm> Terms => terms;
 
     /// <summary>The pods that have an affinity or anti-affinity to the selected pods.</summary>
@@ -79,9 +82,23 @@ internal sealed class PodTerm
     /// <summary>A key that is equal for equal terms.</summary>
     public string Key { get; }
 
-    /// <summary>A label that every matching pod has, or null if the selector requires no specific label.</summary>
-    public (string Key, string Value)? Label =>
-        _labels?.MatchLabels is { Count: > 0 } labels && labels.First() is var (key, value) ? (key, value) : null;
+    /// <summary>The labels that the selector requires of every matching pod.</summary>
+    public IEnumerable<(string Key, string Value)> RequiredLabels()
+    {
+        if (_labels is null) yield break;
+        foreach (var (key, value) in _labels.MatchLabels ?? ImmutableDictionary<string, string>.Empty)
+        {
+            yield return (key, value);
+        }
+
+        foreach (var requirement in _labels.MatchExpressions)
+        {
+            if (requirement is { Operator: "In", Values: [var only] })
+            {
+                yield return (requirement.Key, only);
+            }
+        }
+    }
 
     public bool HasNamespaceSelector => _namespaceSelector is not null;
 

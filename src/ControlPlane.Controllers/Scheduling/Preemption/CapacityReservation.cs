@@ -49,6 +49,7 @@ internal sealed class CapacityReservation(TimeProvider time)
 
         if (!state.SearchVersion.Equals(_failedAt)) _failed.Clear();
         _failedAt = state.SearchVersion;
+        if (holder is not null && TryMove(state, holder, _attempt!)) return true;
         var line = new ReservationLine(state);
         var candidates = line.Candidates(pod => !_failed.Contains(SearchLog.KeyOf(pod))
             && (holder is null || TakesOver(state, pod, holder) || Interrupts(pod, holder)));
@@ -64,10 +65,7 @@ internal sealed class CapacityReservation(TimeProvider time)
                 continue;
             }
 
-            var missing = ReservedCapacity.MissingShareIn(state);
-            _attempt = new(key, state.LastAssignedAt) { ProgressAt = time.GetTimestamp(), LeastMissing = missing };
-            pod.LastReservation = ++_sequence;
-            pod.Gang?.StartsWith?.LastReservation = _sequence;
+            StartAttempt(state, pod, state.Usage.Now);
             return true;
         }
 
@@ -82,6 +80,50 @@ internal sealed class CapacityReservation(TimeProvider time)
         }
     }
 
+    /// <summary>Adopts the previous leader's reservation, before a round gives away what it has collected.</summary>
+    public void Restore(ClusterState state)
+    {
+        if (state.History.StoredReservation is not var (uid, since)) return;
+        if (state.Waiting.FirstOrDefault(pod => pod.Pod.Uid == uid) is not { Queue.Node: not null } holder) return;
+        var gang = holder.Gang?.StartsWith;
+        if (gang is { IsReady: false }) return;
+        if (!TryReserve(state, holder, new LastingPods(state, gang is not null, outlastedAt: null))) return;
+        StartAttempt(state, holder, since);
+
+        // The last pod in its way may have exited during the election.
+        gang?.ClearUnschedulable();
+    }
+
+    private void StartAttempt(ClusterState state, ScheduledPod pod, DateTimeOffset since)
+    {
+        _attempt = new(ReservationStalls.KeyOf(pod), state.LastAssignedAt)
+        {
+            ProgressAt = time.GetTimestamp(),
+            LeastMissing = ReservedCapacity.MissingShareIn(state),
+        };
+        state.History.ReservedSince = since;
+        state.Guests.OnReserved(isMove: false);
+        pod.LastReservation = ++_sequence;
+        pod.Gang?.StartsWith?.LastReservation = _sequence;
+    }
+
+    /// <summary>Moves the reservation away from the replacements that have started on its nodes.</summary>
+    private bool TryMove(ClusterState state, ScheduledPod holder, Attempt attempt)
+    {
+        if (!state.Guests.BlockHolder || !_failed.Add(attempt.Key)) return false;
+        var lifted = LiftedNominations.Of(state, state.Reserving);
+        if (!TryReserve(state, holder, new LastingPods(state, isForGang: false, _stalls.Of(attempt.Key).OutlastedAt)))
+        {
+            lifted.Restore();
+            return false;
+        }
+
+        state.Guests.OnReserved(isMove: true);
+        attempt.LeastMissing = ReservedCapacity.MissingShareIn(state);
+        holder.Gang?.StartsWith?.ClearUnschedulable();
+        return true;
+    }
+
     // Also notes any progress.
     private bool HasExpired(ClusterState state, Attempt attempt)
     {
@@ -94,6 +136,8 @@ internal sealed class CapacityReservation(TimeProvider time)
             attempt.ProgressAt = time.GetTimestamp();
         }
 
+        // Waiting for limits is progress too.
+        if (ReservedCapacity.PromisedStartIn(state) is not null) attempt.ProgressAt = time.GetTimestamp();
         return time.GetElapsedTime(attempt.ProgressAt) >= _stalls.Of(attempt.Key).Timeout;
     }
 
@@ -149,7 +193,8 @@ internal sealed class CapacityReservation(TimeProvider time)
     {
         if (PodsOf(state, first) is not var (pods, shape)) return false;
         var classes = pods.ConvertAll(pod => pod.Class);
-        var places = GangReservationPlanner.Choose(state.Nodes, classes, shape, lasting.On, lasting.PodsOn);
+        var places = GangReservationPlanner.Choose(
+            state.Nodes, classes, shape, lasting.On, lasting.PodsOn, new CapacityForecast(state).RankOf);
         if (places.IsEmpty) return false;
         var requested = PreemptionPass.RequestsOf(places.Select(place => pods[place.Pod]));
         for (var queue = first.Queue.Node; queue is not null; queue = queue.Parent)

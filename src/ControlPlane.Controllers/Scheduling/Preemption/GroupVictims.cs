@@ -8,17 +8,18 @@ namespace ControlPlane.Controllers.Scheduling.Preemption;
 /// </summary>
 /// <param name="preemptor">The preempting pod.</param>
 /// <param name="hasBudget">Returns whether a disruption budget covers a pod.</param>
+/// <param name="isAcrossQueues">If false, another queue preempts only the pods that it needs.</param>
 /// <remarks>
-/// Applies only within a queue. Another queue preempts only the pods that it needs. Otherwise two groups could preempt
-/// each other forever, because each would lose pods that are within its queue's share.
+/// Between queues, the rule judges only the victim itself. As one large victim, an endless gang could keep the pool.
 /// </remarks>
-internal sealed class GroupVictims(PreemptingPod preemptor, Func<ScheduledPod, bool> hasBudget)
+internal sealed class GroupVictims(PreemptingPod preemptor, Func<ScheduledPod, bool> hasBudget, bool isAcrossQueues)
 {
     private readonly Dictionary<Gang, (bool MayEnd, bool HasBudget)> _known = [];
 
     /// <summary>Returns whether other pods must be preempted with this one.</summary>
     public bool Has(ScheduledPod pod) =>
-        pod is { Phase: SchedulingPhase.Bound, Gang.DisruptedWith: not null } && pod.Queue.Node == preemptor.Queue;
+        pod is { Phase: SchedulingPhase.Bound, Gang.DisruptedWith: not null }
+        && (isAcrossQueues || pod.Queue.Node == preemptor.Queue);
 
     /// <summary>Returns the pod and those that must be preempted with it.</summary>
     public IEnumerable<ScheduledPod> With(ScheduledPod pod) =>
@@ -30,11 +31,13 @@ internal sealed class GroupVictims(PreemptingPod preemptor, Func<ScheduledPod, b
     /// <summary>Returns whether a disruption budget covers any of those pods.</summary>
     public bool HaveBudget(ScheduledPod pod) => Has(pod) && KnownOf(pod).HasBudget;
 
+    private bool Yields(ScheduledPod pod) =>
+        pod.Queue.Node == preemptor.Queue ? preemptor.Outranks(pod.Priority, pod.IsCritical) : !pod.IsCritical;
+
     private (bool MayEnd, bool HasBudget) KnownOf(ScheduledPod pod)
     {
         if (_known.TryGetValue(pod.Gang!.DisruptedWith!, out var known)) return known;
-        var mayEnd = With(pod).All(
-            other => other.Phase == SchedulingPhase.Bound && preemptor.Outranks(other.Priority, other.IsCritical));
+        var mayEnd = With(pod).All(other => other.Phase == SchedulingPhase.Bound && Yields(other));
         return _known[pod.Gang!.DisruptedWith!] = (mayEnd, With(pod).Any(hasBudget));
     }
 }

@@ -53,6 +53,7 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
         _work += (state.Queues.Tree.All.Count + state.Reserving.Count) / 8;
         var reservation = state.Reserving.FirstOrDefault()?.Queue.Node is { } queue
             ? new Reservation(queue, RequestsOf(state.Reserving)) : null;
+        if (reservation is not null && IsBehindHolder(preemptor)) requests = Including(reservation, requests);
         return new(state.Queues.Tree, preemptor, requests, history, reservation);
     }
 
@@ -115,6 +116,24 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
         _cache.Clear();
     }
 
+    // Otherwise a queue claims its share twice. Its backlog preempts other queues, whose replacements then take the
+    // reserved capacity by right, and the holder never starts.
+    private bool IsBehindHolder(PreemptingPod pod)
+    {
+        var holder = state.Reserving.First();
+        return state.HasLastingReservations && pod.Queue == holder.Queue.Node && !pod.IsService
+            && !pod.Outranks(holder.Priority, holder.IsCritical);
+    }
+
+    private static ImmutableArray<ResourceAmount> Including(
+        Reservation reservation, ImmutableArray<ResourceAmount> requests) =>
+    [
+        .. from request in requests
+           where request.Amount > 0
+           let total = (Int128)request.Amount + NodeTable.AmountOf(reservation.Requests, request.Resource)
+           select request with { Amount = long.CreateSaturating(total) },
+    ];
+
     private string? NameOfBudget(VictimSource source, VictimCandidate victim)
     {
         var pod = ((ScheduledPod)victim.Holder).Pod.As<Api.Kinds.Pods.Pod>();
@@ -129,6 +148,7 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
         {
             var app = Apps.Of(pod);
             app?.Count -= 1;
+            pod.IsCompanion = pod != victim.Holder;
             pod.Ground = result.Rule.GroundOf(victim);
             state.SetVictim(pod, true);
             evicted.Add(pod);
@@ -148,6 +168,13 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
 
     private void Displace(ScheduledPod pod)
     {
+        if (pod.IsVacated)
+        {
+            state.SetVictim(pod, true);
+            _undo.Push(() => state.SetVictim(pod, false));
+            return;
+        }
+
         // An earlier victim was of the same gang.
         if (pod.Phase != SchedulingPhase.Nominated) return;
         var lifted = LiftedNominations.Of(state, pod.Gang?.StartsWith?.Reserved ?? [pod]);

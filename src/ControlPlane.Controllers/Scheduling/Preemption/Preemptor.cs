@@ -20,16 +20,27 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
     // Limits victim searches to a tenth of the wall time, unless a pass is very slow.
     private const int PauseFactor = 9;
 
+    private const string PreemptionReason = "PreemptionByScheduler";
+
     // A slow pass must not make the next pod wait for seconds.
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
+
+    // A pass visits every pending pod. Without a change, it can only find that a timeout has expired.
+    private static readonly TimeSpan LargeBacklogInterval = TimeSpan.FromSeconds(10);
 
     private readonly VictimSelector _selector = new(context.Time);
     private readonly CapacityReservation _reservation = new(context.Time);
     private long _pausedAt;
     private TimeSpan _pause;
 
+    // The versions before the last pass, if that pass was complete and changed nothing.
+    private (long State, object Search)? _settledAt;
+
     /// <summary>If the last call came during a pause, how long that still lasted. Otherwise null.</summary>
     public TimeSpan? PostponedFor { get; private set; }
+
+    /// <inheritdoc cref="CapacityReservation.Restore"/>
+    public void RestoreReservation(ClusterState state) => _reservation.Restore(state);
 
     /// <summary>Chooses nodes for the pods that may preempt, and deletes their victims.</summary>
     /// <returns>Whether any nomination or reservation changed, or some pods have yet to be tried.</returns>
@@ -38,7 +49,11 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
         PostponedFor = null;
         await CapGracePeriodsAsync(state, cancellationToken);
         if (!state.Waiting.Any() && !state.Demanding.Any() && state.Reserving.Count == 0) return false;
-        if (context.Time.GetElapsedTime(_pausedAt) is var paused && paused < _pause)
+        var paused = context.Time.GetElapsedTime(_pausedAt);
+        var versions = (state.Version, state.SearchVersion);
+        var isSettled = versions.Equals(_settledAt) && paused < LargeBacklogInterval;
+        if (isSettled && state.WaitingCount > ReportLine.SmallBacklogMax) return false;
+        if (paused < _pause)
         {
             PostponedFor = _pause - paused;
             return false;
@@ -49,6 +64,7 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
         var tasks = _selector.ChooseForFrameworks(state);
         evictions.AddRange(_selector.ChooseRevocable(state));
         var isChanged = tasks.Count + evictions.Count > 0 || _reservation.Update(state);
+        _settledAt = isChanged || _selector.HasMore ? null : versions;
         _pausedAt = context.Time.GetTimestamp();
         _pause = context.Time.GetElapsedTime(start, _pausedAt) * PauseFactor;
         if (_pause > PauseMax) _pause = PauseMax;
@@ -76,6 +92,53 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
         return isChanged || _selector.HasMore;
     }
 
+    /// <summary>Deletes the rest of the gangs that have lost a member. The next call retries rejections.</summary>
+    public async Task StopGangsAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        List<(string Type, string Reason)> conditions =
+            [("DisruptionTarget", GangStop.MemberLost), (GangStop.Condition, GangStop.MemberLost)];
+        var pods = state.GangFailures.ToStop.FindAll(pod => pod.Phase != SchedulingPhase.Untracked);
+        state.GangFailures.ToStop.Clear();
+        foreach (var pod in pods)
+        {
+            var message = $"{pod.Gang!.DisruptedWith ?? pod.Gang} has lost a member, and its disruptionMode is all";
+            if (!await MarkAsync(pod, conditions, message, cancellationToken)) continue;
+            if (await DeleteAsync(pod, null, cancellationToken)) Record(pod, message, "GangStopped");
+            else state.GangFailures.ToStop.Add(pod);
+        }
+    }
+
+    /// <summary>Sets the conditions that say why a pod is about to be deleted.</summary>
+    /// <returns>False if the pod is gone, which the watch will report.</returns>
+    private async Task<bool> MarkAsync(ScheduledPod pod, List<(string Type, string Reason)> conditions, string message,
+        CancellationToken cancellationToken)
+    {
+        var items = conditions.Select(condition => new JsonObject
+        {
+            ["type"] = condition.Type,
+            ["status"] = "True",
+            ["reason"] = condition.Reason,
+            ["message"] = message,
+            ["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow()),
+        });
+        var patch = new JsonObject { ["status"] = new JsonObject { ["conditions"] = new JsonArray([.. items]) } };
+        try
+        {
+            await context.Client.PatchAsync(pod.Pod.Key, "status", PatchKind.StrategicMerge,
+                PlanExecutor.Encode(patch), new(FieldManager: ClusterState.SchedulerName), cancellationToken);
+        }
+        catch (ApiException rejection)
+        {
+            if (rejection.IsNotFound) return false;
+
+            // It is deleted anyway, or a pod that is too large for the condition could never be preempted.
+            context.Logger.Rejected(
+                ClusterState.SchedulerName, $"the condition of {pod.Pod.Key}", rejection.Status.Message);
+        }
+
+        return true;
+    }
+
     private async Task CapGracePeriodsAsync(ClusterState state, CancellationToken cancellationToken)
     {
         foreach (var (borrower, claimant) in GraceCap.Overdue(state))
@@ -93,43 +156,26 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
     {
         var purpose = victim.Queue == claimant.Queue
             ? "a higher priority pod" : $"a {claimant.Kind} of queue \"{claimant.Queue.Name}\"";
-        var condition = new JsonObject
-        {
-            ["type"] = "DisruptionTarget",
-            ["status"] = "True",
-            ["reason"] = "PreemptionByScheduler",
-            ["message"] = $"default-scheduler: preempting to accommodate {purpose}",
-            ["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow()),
-        };
-        var conditions = new JsonArray(condition);
+        var message = $"default-scheduler: preempting to accommodate {purpose}";
+        List<(string Type, string Reason)> conditions = [("DisruptionTarget", PreemptionReason)];
         if (state.MarksReclaimed && victim.Queue != claimant.Queue)
         {
-            var reclaimed = condition.DeepClone();
-            reclaimed["type"] = Reclaiming.ReclaimedCondition;
-            conditions.Add(reclaimed);
+            conditions.Add((Reclaiming.ReclaimedCondition, PreemptionReason));
         }
 
-        var patch = new JsonObject { ["status"] = new JsonObject { ["conditions"] = conditions } };
-        try
+        if (state.KeepsGangsWhole && victim.Gang?.DisruptedWith is not null)
         {
-            await context.Client.PatchAsync(victim.Pod.Key, "status", PatchKind.StrategicMerge,
-                PlanExecutor.Encode(patch), new(FieldManager: ClusterState.SchedulerName), cancellationToken);
-        }
-        catch (ApiException rejection)
-        {
-            // The pod was deleted, which the watch will report.
-            if (rejection.IsNotFound) return true;
-            // Otherwise delete it anyway, or a pod that is too large for the condition could never be preempted.
-            context.Logger.Rejected(
-                ClusterState.SchedulerName, $"the condition of {victim.Pod.Key}", rejection.Status.Message);
+            conditions.Add((GangStop.Condition, victim.IsCompanion ? GangStop.MemberLost : PreemptionReason));
         }
 
+        if (!await MarkAsync(victim, conditions, message, cancellationToken)) return true;
         if (!await DeleteAsync(victim, GraceCap.For(victim, claimant), cancellationToken))
         {
             state.SetVictim(victim, false);
             return false;
         }
 
+        state.History.CountPreemption(victim.Queue.Name);
         var cause = victim.Class.IsRevocable
             ? $": it runs on revocable capacity, and {purpose} takes precedence" : CauseOf(victim, claimant);
         Record(victim, $"Preempted by {claimant.Kind} {claimant.Id} on node {claimant.NodeName}{cause}");
@@ -178,7 +224,7 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
         return true;
     }
 
-    private void Record(ScheduledPod victim, string message) => context.Events.Record(ClusterState.SchedulerName,
-        new PlanStep.Event(
-            victim.Pod.Key, victim.Pod.Uid, victim.Pod.ResourceVersion.ToString(), "Normal", "Preempted", message));
+    private void Record(ScheduledPod victim, string message, string reason = "Preempted") =>
+        context.Events.Record(ClusterState.SchedulerName, new PlanStep.Event(
+            victim.Pod.Key, victim.Pod.Uid, victim.Pod.ResourceVersion.ToString(), "Normal", reason, message));
 }

@@ -11,6 +11,8 @@ namespace ControlPlane.Controllers.Scheduling.Preemption;
 /// <remarks>A reservation precedes every round, so it must wait for its queue's turn like any other start.</remarks>
 internal sealed class ReservationLine(ClusterState state)
 {
+    private readonly Dictionary<PodQueue, ScheduledPod?> _nextOf = [];
+
     // For each queue that has one, a pod or task that waits for capacity.
     private List<(QueueNode Queue, PodClass Class)> Rivals => field ??= [.. FindRivals()];
 
@@ -21,7 +23,7 @@ internal sealed class ReservationLine(ClusterState state)
         var served = state.Queues.All.Where(queue => queue is { Node: not null, LastPlacement: not null }).ToList();
         var gangs = state.Gangs.All.Where(gang => gang.IsReady).Select(gang => gang.First!)
             .Where(pod => pod.Queue.Node is not null && include(pod))
-            .Where(pod => !HasRivalAhead(pod) || IsOvertaken(pod, served));
+            .Where(pod => !(HasRivalAhead(pod) || HasColleagueAhead(pod)) || IsOvertaken(pod, served));
         var queues = state.HasLastingReservations ? state.Queues.All : state.Queues.All.Except(state.Revocable.Queues);
         return gangs.Concat(queues.SelectMany(queue => OvertakenIn(queue, served)).Where(include));
     }
@@ -34,7 +36,7 @@ internal sealed class ReservationLine(ClusterState state)
         foreach (var rank in ranks)
         {
             // Turns cannot be sorted, because each pair of queues can contend for another resource.
-            var lines = rank.GroupBy(pod => pod.Queue).Select(line => line.ToList()).ToList();
+            var lines = rank.GroupBy(pod => pod.Queue).Select(line => line.Key.Turns.Order(line).ToList()).ToList();
             while (lines.Count > 0)
             {
                 var next = lines.Aggregate((best, line) => CompareTurns(line[0], best[0]) < 0 ? line : best);
@@ -51,7 +53,8 @@ internal sealed class ReservationLine(ClusterState state)
         var later = served.FindAll(other => other.LastPlacement?.Sequence > since && MayPrecede(queue, other));
         if (state.HasLastingReservations && queue.LastPlacement is not null) later.Add(queue);
         if (later.Count == 0) return [];
-        return queue.Waiting.Where(pod => pod.Gang?.StartsWith is null).DistinctBy(pod => pod.Class)
+        return queue.Waiting.Where(pod => pod.Gang?.StartsWith is null).DistinctBy(pod => (pod.Class, pod.Submitter))
+            .Where(pod => state.Promotion.FindHold(pod) is null)
             .Where(pod => later.Exists(other => HasOvertaken(other.LastPlacement!.Value, pod)));
     }
 
@@ -79,7 +82,7 @@ internal sealed class ReservationLine(ClusterState state)
             && NodeTable.AmountOf(placed.Class.Requests, request.Resource) is var taken and > 0
             && request.Amount > (isGang ? 0 : taken));
         if (!tookPart) return false;
-        if (placed.Queue == pod.Queue) return ScheduledPod.QueueOrder.Compare(pod, placed) < 0;
+        if (placed.Queue == pod.Queue) return pod.Queue.Turns.Precedes(pod, placed);
         return pod.Queue.Node!.Tier != placed.Queue.Node!.Tier || CompareTurns(pod, placed) <= 0;
     }
 
@@ -94,6 +97,20 @@ internal sealed class ReservationLine(ClusterState state)
 
     private int CompareTurns(ScheduledPod left, ScheduledPod right) =>
         state.Queues.Tree.Turns.Compare(left.Queue.Node!, left.Class.Requests, right.Queue.Node!, right.Class.Requests);
+
+    // Otherwise each gang of a user's backlog would reserve while the last one runs, and no colleague got a turn.
+    private bool HasColleagueAhead(ScheduledPod gang)
+    {
+        var queue = gang.Queue;
+        if (!queue.Turns.IsContested) return false;
+        if (!_nextOf.TryGetValue(queue, out var next))
+        {
+            next = _nextOf[queue] = queue.Turns.Order(queue.Waiting)
+                .FirstOrDefault(pod => state.Searches.WaitsForCapacity(pod) && CanEverStart(pod));
+        }
+
+        return next is not null && next.Submitter != gang.Submitter;
+    }
 
     private bool HasRivalAhead(ScheduledPod gang)
     {

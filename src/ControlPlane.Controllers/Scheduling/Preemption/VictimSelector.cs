@@ -102,7 +102,7 @@ internal sealed partial class VictimSelector(TimeProvider time)
         var holder = state.Reserving.Take(1).Where(pod => pod.Queue == queue);
         var pods = queue.Waiting.Where(
             pod => pod.Gang?.StartsWith is not { } gang || (gang.First == pod && gang.IsReady));
-        return new(from pod in pods.Concat(holder)
+        return new(from pod in queue.Turns.Order(pods).Concat(holder)
                    let record = state.Searches.Use(SearchLog.KeyOf(pod))
                    where !HasFailed(state, record)
                    orderby TurnOf(record), pod.Priority descending
@@ -117,7 +117,7 @@ internal sealed partial class VictimSelector(TimeProvider time)
         var failure = pod.Gang?.StartsWith is { } gang
             ? TryPreemptFor(state, gang, decisions) : TryPreemptFor(state, pod, decisions);
         if (failure is not null && state.Reserving.Count > 0 && failure.Obstacle < Obstacle.Reservation
-            && pod.Gang?.StartsWith is null && ObstacleMessages.IsBlockedByReservation(state, pod))
+            && pod.Gang?.StartsWith is null && ReservedCapacity.Blocks(state, pod))
         {
             failure = new(Obstacle.Reservation);
         }
@@ -152,6 +152,12 @@ internal sealed partial class VictimSelector(TimeProvider time)
 
         if (hasClaim && _failedSizes.Find(rule.Pod) is { } known) return known;
         var result = Pass.Search(rule, includesOffers: true);
+        if (result.Found is { Victims.Count: 0 } && state.Promotion.FindHold(pod) is not null)
+        {
+            // What the search takes for free is in use by a borrower.
+            return new(Obstacle.None);
+        }
+
         // Without a claim, the round decides who gets the capacity of terminating pods.
         if (hasClaim && result.Found is not null)
         {
@@ -215,6 +221,7 @@ internal sealed partial class VictimSelector(TimeProvider time)
         var victims = Pass.Preempt(result);
         if (result.Rule.Pod.Class != pod.Class) pod.Queue.ChangeClass(pod, result.Rule.Pod.Class);
         Pass.Nominate(pod, result);
+        pod.HasPreempted = victims.Count > 0;
         return new(pod, message, victims);
     }
 

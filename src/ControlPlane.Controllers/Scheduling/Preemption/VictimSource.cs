@@ -21,7 +21,7 @@ internal sealed class VictimSource : IVictimSource
         _state = state;
         _preemptor = preemptor;
         _pass = pass;
-        Groups = new(preemptor, pod => state.Budgets.Of(pod.Pod.As<Pod>()).Any());
+        Groups = new(preemptor, pod => state.Budgets.Of(pod.Pod.As<Pod>()).Any(), state.KeepsGangsWhole);
     }
 
     public GroupVictims Groups { get; }
@@ -100,6 +100,7 @@ internal sealed class VictimSource : IVictimSource
             Sets = pod.Class.Affinity.Sets,
             CompanionCount = Groups.Has(pod) ? pod.Gang!.DisruptedWith!.AssignedCount - 1 : 0,
             UnitSize = _preemptor.IsService ? 1 : GangTurns.UnitSizeOf(_state, pod),
+            KeepsTurn = !_preemptor.IsService && TimeLimits.IsWithinMaximum(pod, _state.Usage.Now),
             App = kind > HolderKind.Nomination ? _pass.Apps.Of(pod) : null,
         };
     }
@@ -115,6 +116,7 @@ internal sealed class VictimSource : IVictimSource
 
         if (pod.Phase != SchedulingPhase.Bound) return null;
         if (pod.IsTerminating) return HolderKind.Terminating;
+        if (pod.IsVacated) return HolderKind.Nomination;
         if (!Groups.MayPreempt(pod)) return null;
         return pod.Class.IsRevocable ? HolderKind.Revocable : HolderKind.Running;
     }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using System.Text;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
@@ -30,6 +31,9 @@ internal sealed class AffinityIndex(NodeTable nodes)
     // The results of IsExempt that classes depend on.
     private readonly Dictionary<(string Namespace, string Holder), bool> _exemptions = [];
     private readonly DefaultSpread _replicas = new(nodes);
+
+    // Apps with the same constraints share their filters, since a new one evaluates every node.
+    private readonly ConditionalWeakTable<PlacementConstraints, Dictionary<(bool, bool), NodeFilter>> _counted = [];
     private int _referrerCount;
 
     /// <summary>The number of distinct selections and references to them, including unused ones.</summary>
@@ -85,9 +89,13 @@ internal sealed class AffinityIndex(NodeTable nodes)
     /// <summary>
     /// Returns the given pods that are affected by changes since the last call, and resets the changes.
     /// </summary>
-    public List<ScheduledPod> DrainAffected(IEnumerable<ScheduledPod> pods)
+    public List<ScheduledPod> DrainAffected(PodsByLabel pods)
     {
-        var affected = pods.Where(pod => _changedNamespaces.Contains(pod.Pod.Namespace!)
+        var labels = _changed.Select(selection => selection.Label).ToHashSet();
+        var candidates = _changedNamespaces.Count > 0 || labels.Contains(null)
+            ? pods.All
+            : labels.SelectMany(label => pods.With(label!.Value)).Distinct();
+        var affected = candidates.Where(pod => _changedNamespaces.Contains(pod.Pod.Namespace!)
             || (_changed.Count > 0 && SelectionsOf(pod.Pod.As<Pod>()).Any(_changed.Contains))).ToList();
         _changed.Clear();
         _changedNamespaces.Clear();
@@ -122,6 +130,15 @@ internal sealed class AffinityIndex(NodeTable nodes)
             .Select(preference => (Term: PodConstraints.TermOf(preference.Preference), preference.Weight))
             .Select(preference => new NodePreference(new(nodes, preference.Term.Matches), preference.Weight))];
 
+    private NodeFilter CountedNodes(PlacementConstraints constraints, bool honorsSelector, bool honorsTaints)
+    {
+        var filters = _counted.GetOrAdd(constraints, static _ => []);
+        if (filters.TryGetValue((honorsSelector, honorsTaints), out var known)) return known;
+        return filters[(honorsSelector, honorsTaints)] = new(nodes, node => constraints.HasSpreadLabels(node)
+            && (!honorsSelector || constraints.IsSelected(node))
+            && (!honorsTaints || constraints.ToleratesAll(node)));
+    }
+
     private PodSelection Find(ImmutableArray<PodTerm> terms, bool isForSpread)
     {
         var key = PodSelection.KeyOf(terms, isForSpread);
@@ -129,8 +146,11 @@ internal sealed class AffinityIndex(NodeTable nodes)
         selection = new(_selections.Count, terms, isForSpread);
         _selections.Add(key, selection);
         _changed.Add(selection);
-        if (terms.Select(term => term.Label).FirstOrDefault(label => label is not null) is { } known)
+        if (terms.SelectMany(term => term.RequiredLabels()).ToList() is [_, ..] labels)
         {
+            // All releases of a chart share some of their labels, so use the rarest.
+            var known = labels.MinBy(label => _byLabel.GetValueOrDefault(label)?.Count ?? 0);
+            selection.Label = known;
             if (!_byLabel.TryGetValue(known, out var bucket)) _byLabel.Add(known, bucket = []);
             bucket.Add(selection);
         }
@@ -187,9 +207,7 @@ internal sealed class AffinityIndex(NodeTable nodes)
                 var topology = nodes.TopologyOf(spread.TopologyKey);
                 var honorsSelector = spread.NodeAffinityPolicy != "Ignore";
                 var honorsTaints = spread.NodeTaintsPolicy == "Honor";
-                var counted = new NodeFilter(nodes, node => constraints.HasSpreadLabels(node)
-                    && (!honorsSelector || constraints.IsSelected(node))
-                    && (!honorsTaints || constraints.ToleratesAll(node)));
+                var counted = index.CountedNodes(constraints, honorsSelector, honorsTaints);
                 var isHard = spread.WhenUnsatisfiable == "DoNotSchedule";
                 _key.Append($"\nspread {selection.Number} {spread.TopologyKey} {honorsSelector} {honorsTaints}");
                 if (isHard)

@@ -38,7 +38,7 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
     }
 
     /// <summary>Takes back the placements that would displace a borrower.</summary>
-    /// <param name="placed">A round's pods on regular capacity. Those that return to pending are removed.</param>
+    /// <param name="placed">Pods that are about to be bound. Those that return to pending are removed.</param>
     /// <returns>Whether any was taken back, so that another round may place more.</returns>
     public bool Protect(List<ScheduledPod> placed)
     {
@@ -49,7 +49,8 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
         for (var index = placed.Count - 1; index >= 0; index--)
         {
             var pod = placed[index];
-            if (pod.Gang is not null || state.Revocable.DisplacedBy(pod) is not [_, ..] borrowers) continue;
+            if (pod.Gang is not null || pod.HasPreempted || pod.Class.IsRevocable) continue;
+            if (state.Revocable.DisplacedBy(pod) is not [_, ..] borrowers) continue;
             takenBack.Add((pod, pod.NodeName!));
             state.Release(pod);
             hasPromoted |= TryPromote(borrowers);

@@ -21,7 +21,7 @@ namespace ControlPlane.Controllers.Scheduling.State;
 /// The scheduler's cache: nodes in columnar form, and one record for each pod that is pending or holds resources. Not
 /// thread-safe.
 /// </summary>
-internal sealed class ClusterState
+internal sealed partial class ClusterState
 {
     public const string SchedulerName = "default-scheduler";
 
@@ -34,8 +34,10 @@ internal sealed class ClusterState
     private readonly RoundPlacer _placer;
     private readonly NotRunningPods _notRunning;
     private readonly PodNominations _podNominations;
+    private readonly VacatedCapacity _vacated;
     private long _version;
     private long _holdersVersion;
+    private bool _allowsLevel7;
     private int _selectionsMax = SpareSelectionsMax;
 
     // All tracked pods by UID. The other collections index the pods on a node (which may not be known yet) and those
@@ -43,6 +45,7 @@ internal sealed class ClusterState
     private readonly Dictionary<string, ScheduledPod> _pods = [];
     private readonly Dictionary<string, HashSet<ScheduledPod>> _podsOn = [];
     private readonly HashSet<ScheduledPod> _inFlight = [];
+    private readonly PodsByLabel _podsByLabel;
     private long _lastArrival;
 
     // The version of Volumes at which the pods' volume constraints were last updated.
@@ -53,7 +56,9 @@ internal sealed class ClusterState
     {
         Volumes = claims;
         _classes = new(Nodes, claims);
+        _podsByLabel = new(_pods.Values);
         Gangs = new(Nodes);
+        GangFailures = new(this);
         Queues = new(Nodes);
         _classes.AffinityTerms.IsExempt = (own, other) => IsolatesTenants && Queues.HasGuaranteeAgainst(own, other);
         Frameworks = new(Nodes);
@@ -65,8 +70,11 @@ internal sealed class ClusterState
         _packing = new(Nodes);
         _placer = new(this, _packing);
         Promotion = new(this, _placer);
+        Guests = new(this, _placer);
+        Replacements = new(this);
         _notRunning = new(Queues);
         _podNominations = new(this, _placer);
+        _vacated = new(this, _placer);
     }
 
     public NodeTable Nodes { get; } = new();
@@ -118,12 +126,27 @@ internal sealed class ClusterState
     /// <summary>Whether <see cref="ClusterFeature.RebalanceReplicas"/> is enabled.</summary>
     public bool RebalancesReplicas { get; private set; }
 
+    /// <summary>Whether the API accepts the fields of version level 7.</summary>
+    public bool HasLevel7 => _allowsLevel7 && StoredUsage.VersionFloor >= 7;
+
+    /// <summary>Whether <see cref="ClusterFeature.WholeGangs"/> is enabled.</summary>
+    public bool KeepsGangsWhole { get; private set; }
+
+    /// <summary>Whether <see cref="ClusterFeature.UsageByUser"/> is enabled.</summary>
+    public bool RecordsUsers { get; private set; }
+
     /// <summary>The highest <see cref="ScheduledPod.AssignedAt"/> so far.</summary>
     public long LastAssignedAt => _lastArrival;
 
     public RevocablePool Revocable { get; }
 
     public BorrowerPromotion Promotion { get; }
+
+    public ReservationGuests Guests { get; }
+
+    public ServiceReplacements Replacements { get; }
+
+    public PoolHistory History { get; } = new();
 
     public UsageMeter Usage { get; }
 
@@ -137,6 +160,8 @@ internal sealed class ClusterState
 
     public GangMap Gangs { get; }
 
+    public GangFailures GangFailures { get; }
+
     public FrameworkMap Frameworks { get; }
 
     public OfferMap Offers { get; }
@@ -149,6 +174,8 @@ internal sealed class ClusterState
 
     /// <summary>The pending pods, queue by queue, in scheduling order.</summary>
     public IEnumerable<ScheduledPod> Waiting => Queues.All.SelectMany(queue => queue.Waiting);
+
+    public int WaitingCount => Queues.All.Sum(queue => queue.Waiting.Count);
 
     /// <summary>Returns the pods in the given phase whose binding is in flight.</summary>
     public List<ScheduledPod> InFlight(SchedulingPhase phase) => [.. _inFlight.Where(pod => pod.Phase == phase)];
@@ -180,18 +207,21 @@ internal sealed class ClusterState
     /// <param name="switches">The ConfigMap <see cref="ClusterFeature.Key"/>, or null.</param>
     public void SetFeatures(ResourceObject? switches)
     {
-        var view = switches?.As<ConfigMap>();
+        var settings = ClusterSettings.Of(switches?.As<ConfigMap>());
         var reclaimed = Reclaims;
-        IsolatesTenants = ClusterFeature.TenantIsolation.IsEnabledIn(view);
-        Reclaims = ClusterFeature.Reclaim.IsEnabledIn(view);
-        _classes.SpreadsReplicas = ClusterFeature.SpreadReplicas.IsEnabledIn(view);
-        _classes.BalancesServices = ClusterFeature.BalanceServices.IsEnabledIn(view);
-        RebalancesReplicas = ClusterFeature.RebalanceReplicas.IsEnabledIn(view);
-        MarksReclaimed = ClusterFeature.JobReclaim.IsEnabledIn(view);
-        HasLastingReservations = ClusterFeature.LastingReservations.IsEnabledIn(view);
-        PromotesBorrowers = ClusterFeature.BorrowerPromotion.IsEnabledIn(view);
-        StoredUsage.IsEnabled = ClusterFeature.VersionLevel6.IsEnabledIn(view);
-        Volumes?.EnforcesSinglePod = ClusterFeature.VolumeScheduling.IsEnabledIn(view);
+        IsolatesTenants = settings.IsEnabled(ClusterFeature.TenantIsolation);
+        Reclaims = settings.IsEnabled(ClusterFeature.Reclaim);
+        _classes.SpreadsReplicas = settings.IsEnabled(ClusterFeature.SpreadReplicas);
+        _classes.BalancesServices = settings.IsEnabled(ClusterFeature.BalanceServices);
+        RebalancesReplicas = settings.IsEnabled(ClusterFeature.RebalanceReplicas);
+        MarksReclaimed = settings.IsEnabled(ClusterFeature.JobReclaim);
+        HasLastingReservations = settings.IsEnabled(ClusterFeature.LastingReservations);
+        PromotesBorrowers = settings.IsEnabled(ClusterFeature.BorrowerPromotion);
+        RecordsUsers = settings.IsEnabled(ClusterFeature.UsageByUser);
+        KeepsGangsWhole = settings.IsEnabled(ClusterFeature.WholeGangs);
+        StoredUsage.IsEnabled = settings.IsEnabled(ClusterFeature.VersionLevel6);
+        _allowsLevel7 = settings.IsEnabled(ClusterFeature.VersionLevel7);
+        Volumes?.EnforcesSinglePod = settings.IsEnabled(ClusterFeature.VolumeScheduling);
         if (Reclaims != reclaimed) _version++;
     }
 
@@ -207,6 +237,8 @@ internal sealed class ClusterState
     {
         Queues.Refresh(_pods.Values);
         _notRunning.Refresh();
+        _vacated.Refresh();
+        GangFailures.Refresh();
         Frameworks.Refresh();
         Offers.Refresh();
         Nominations.Refresh();
@@ -221,7 +253,8 @@ internal sealed class ClusterState
     /// the result. Also makes offers, which it adds to <see cref="OfferMap.Unpublished"/>.
     /// </summary>
     /// <returns>The pods that were placed, or null if no pod or framework could be tried.</returns>
-    public List<ScheduledPod>? Place(int placementsMax) => _placer.Place(placementsMax);
+    public List<ScheduledPod>? Place(int placementsMax) => _vacated.PlaceSuccessor(placementsMax)
+        ?? Guests.PlaceReplacements(placementsMax) ?? _placer.Place(placementsMax) ?? Guests.Backfill(placementsMax);
 
     /// <summary>Records the node on which a round has allocated a pod's resources.</summary>
     public void Assume(ScheduledPod pod, int row)
@@ -256,6 +289,22 @@ internal sealed class ClusterState
         UpdateNotRunning(pod);
     }
 
+    /// <summary>Sets <see cref="ScheduledPod.IsVacated"/>, and lets other pods use the pod's claims.</summary>
+    public void MarkVacated(ScheduledPod pod)
+    {
+        pod.IsVacated = true;
+        _holdersVersion++;
+        UpdateNotRunning(pod);
+        Volumes?.SetNode(pod.Pod.As<Pod>(), null);
+    }
+
+    /// <summary>Removes a pod's record, and frees its resources.</summary>
+    public void Untrack(ScheduledPod pod)
+    {
+        Move(pod, SchedulingPhase.Untracked, null);
+        Gangs.Trim(pod.Gang);
+    }
+
     /// <summary>Holds resources for a pending pod on a node that other pods must leave first.</summary>
     /// <param name="isReserving">See <see cref="ScheduledPod.IsReserving"/>.</param>
     public void Nominate(ScheduledPod pod, int row, bool isReserving = false)
@@ -269,6 +318,7 @@ internal sealed class ClusterState
     public void Promote(ScheduledPod pod)
     {
         Move(pod, SchedulingPhase.Assumed, pod.NodeName);
+        pod.Queue.Turns.OnStarted(pod);
         _placer.ChoosePorts(pod);
     }
 
@@ -334,6 +384,7 @@ internal sealed class ClusterState
     {
         Queues.Apply(change);
         StoredUsage.Observe(change.Latest);
+        History.Observe(change);
     }
 
     private void ApplyGroup(CacheChange change)
@@ -355,68 +406,6 @@ internal sealed class ClusterState
         var affected = (top.IsInCycle ? top : gang).Pods.ToList();
         Gangs.Apply(change);
         foreach (var pod in affected) Reclassify(pod);
-    }
-
-    private void RefreshClasses()
-    {
-        var neighbors = _classes.AffinityTerms;
-        if (_classes.IsStale || neighbors.Count + Nodes.TopologyCount > _selectionsMax)
-        {
-            _classes.Clear();
-            Nodes.ClearTopologies();
-            foreach (var pod in _pods.Values) Reclassify(pod);
-            _selectionsMax = (2 * (neighbors.Count + Nodes.TopologyCount)) + SpareSelectionsMax;
-        }
-
-        neighbors.RefreshExemptions();
-        while (neighbors.HasChanged)
-        {
-            foreach (var pod in neighbors.DrainAffected(_pods.Values)) Reclassify(pod);
-        }
-    }
-
-    /// <summary>Recomputes a pod's scheduling class.</summary>
-    private void Reclassify(ScheduledPod pod)
-    {
-        var next = ClassOf(pod.Pod.As<Pod>());
-        if (pod.NodeName is null)
-        {
-            if (pod.Phase == SchedulingPhase.Waiting) pod.Queue.ChangeClass(pod, next);
-            else pod.Class = next;
-            return;
-        }
-
-        // The mark is stored with the binding.
-        if (pod.Class.IsRevocable && !pod.Pod.As<Pod>().IsBound) next = next.AsRevocable(Nodes);
-        if (pod.IsPromotedBorrower) next = next.Regular ?? next;
-        // Once a pod has a node, only its requests and the selections that match it are relevant.
-        if (!next.Affinity.Sets.SequenceEqual(pod.Class.Affinity.Sets)
-            || !next.Requests.SequenceEqual(pod.Class.Requests) || next.IsRevocable != pod.Class.IsRevocable)
-        {
-            Reallocate(pod, next);
-        }
-    }
-
-    /// <summary>Changes the class of a pod that has a node.</summary>
-    private void Reallocate(ScheduledPod pod, PodClass next)
-    {
-        var row = Nodes.RowOf(pod.NodeName!);
-        if (row != BestFit.None) pod.Deallocate(Nodes, row);
-        if (pod.Queue.Node is { } queue)
-        {
-            Queues.Tree.Release(queue, pod.Class.Requests);
-            Queues.Tree.Allocate(queue, next.Requests);
-        }
-
-        pod.Class = next;
-        if (row != BestFit.None) pod.Allocate(Nodes, row);
-        UpdateNotRunning(pod);
-    }
-
-    private void UpdateVolumeConstraints(ScheduledPod waiting)
-    {
-        var pod = waiting.Pod.As<Pod>();
-        if (VolumeConstraints.HasClaims(pod)) waiting.Queue.ChangeClass(waiting, ClassOf(pod));
     }
 
     private void ApplyNode(CacheChange change)
@@ -449,9 +438,19 @@ internal sealed class ClusterState
     {
         var item = change.Latest;
         // A pod that was deleted and recreated between two observations is a different pod.
-        if (change.Old is { } old && old.Uid != item.Uid) Forget(old.Uid);
-        if (change.IsDeleted) Forget(item.Uid);
+        if (change.Old is { } old && old.Uid != item.Uid) OnDeleted(old);
+        if (change.IsDeleted) OnDeleted(item);
         else UpsertPod(item, isLiveRead: false);
+    }
+
+    private void OnDeleted(ResourceObject item)
+    {
+        if (_pods.GetValueOrDefault(item.Uid) is { Gang: not null } member)
+        {
+            GangFailures.Observe(member, item.As<Pod>(), isGone: true);
+        }
+
+        Forget(item.Uid);
     }
 
     /// <param name="isLiveRead">
@@ -463,6 +462,7 @@ internal sealed class ClusterState
         var view = item.As<Pod>();
         var pod = _pods.GetValueOrDefault(item.Uid);
         if (item.ResourceVersion < pod?.Pod.ResourceVersion) return;
+        GangFailures.Observe(pod, view, isGone: false);
         if (view.IsFinished)
         {
             if (view.IsBound) Gangs.OnPodFinished(view);
@@ -475,6 +475,7 @@ internal sealed class ClusterState
             // Another leader may have bound it, to the other kind of capacity.
             if (Reclaiming.IsRevocable(view) != (pod.Class.IsRevocable || pod.IsPromotedBorrower)) Reclassify(pod);
             Move(pod, SchedulingPhase.Bound, view.Spec.NodeName);
+            if (view.Metadata.IsBeingDeleted) Replacements.OnLeaving(pod);
         }
         else if (pod?.NodeName is not null && !isLiveRead
             && (pod.Phase != SchedulingPhase.Nominated || IsSchedulable(view)))
@@ -504,7 +505,9 @@ internal sealed class ClusterState
     {
         var before = pod.Pod.As<Pod>().Metadata;
         var now = item.As<Pod>().Metadata;
+        _podsByLabel.Remove(pod);
         pod.Update(item);
+        if (pod.Phase != SchedulingPhase.Untracked) _podsByLabel.Add(pod);
         UpdateNotRunning(pod);
         // The spec has changed, by a resize or by the binding's ports.
         if (before.Generation != now.Generation || !pod.NewPorts.IsEmpty) Reclassify(pod);
@@ -525,7 +528,10 @@ internal sealed class ClusterState
     {
         var wanted = ClassOf(view);
         wanted.RecordArrival(Nodes, _packing);
-        return new(item, wanted) { Queue = Queues.Of(item.Namespace!), Gang = Gangs.Of(view) };
+        var pod = new ScheduledPod(item, wanted) { Queue = Queues.Of(item.Namespace!), Gang = Gangs.Of(view) };
+        if (!view.IsBound) Replacements.OnArrival(pod);
+        _vacated.OnArrival(pod);
+        return pod;
     }
 
     private static bool IsSchedulable(Pod pod) => !pod.Metadata.IsBeingDeleted && pod.Spec.SchedulingGates.IsEmpty
@@ -534,8 +540,8 @@ internal sealed class ClusterState
     private void Forget(string uid)
     {
         if (!_pods.TryGetValue(uid, out var pod)) return;
-        Move(pod, SchedulingPhase.Untracked, null);
-        Gangs.Trim(pod.Gang);
+        Replacements.OnLeaving(pod);
+        if (!_vacated.TryKeep(pod)) Untrack(pod);
     }
 
     /// <summary>
@@ -564,6 +570,8 @@ internal sealed class ClusterState
         if (next == SchedulingPhase.Waiting) pod.Queue.Add(pod);
         if (next == SchedulingPhase.Untracked) _pods.Remove(pod.Pod.Uid);
         else _pods[pod.Pod.Uid] = pod;
+        if (next == SchedulingPhase.Untracked) _podsByLabel.Remove(pod);
+        else if (phase == SchedulingPhase.Untracked) _podsByLabel.Add(pod);
         var isStable = next is SchedulingPhase.Untracked or SchedulingPhase.Waiting or SchedulingPhase.Bound;
         if (isStable) _inFlight.Remove(pod);
         else _inFlight.Add(pod);

@@ -15,8 +15,11 @@ internal sealed class Gang(ResourceKey key)
     private readonly List<Gang> _children = [];
     private readonly SortedSet<ScheduledPod> _waiting = new(ScheduledPod.QueueOrder);
     private readonly HashSet<ScheduledPod> _assigned = [];
+    private readonly HashSet<string> _succeededUids = [];
     private (long Capacity, object Queues) _unschedulableAt;
     private bool _endsTogether;
+    private bool _isRestarting;
+    private int _minCount = int.MaxValue;
     private int _reservedCount;
 
     public ResourceKey Key => key;
@@ -66,14 +69,23 @@ internal sealed class Gang(ResourceKey key)
     /// <summary>The rule that confines its pods to one topology domain, or null.</summary>
     public ColocationRule? Together { get; private set; }
 
-    /// <summary>The number of members that must start together.</summary>
-    public int MinCount { get; private set; } = int.MaxValue;
+    /// <summary>The number of members that must start together. Those that succeeded do not start again.</summary>
+    public int MinCount => _isRestarting ? Math.Max(1, _minCount - SucceededCount) : _minCount;
+
+    /// <summary>Whether any of its pods has a node, and is not terminating.</summary>
+    public bool IsRunning => _assigned.Any(pod => !pod.IsTerminating);
+
+    /// <summary>Whether it runs with fewer members than it needs.</summary>
+    public bool IsPartial => Group is not null && IsRunning && RunningCount + SucceededCount < _minCount;
+
+    /// <summary>This gang and its descendants.</summary>
+    public IEnumerable<Gang> SelfAndDescendants => _children.SelectMany(part => part.SelfAndDescendants).Prepend(this);
 
     /// <summary>
     /// Whether members are placed individually, because enough of them have been scheduled together or only one is
     /// required.
     /// </summary>
-    public bool HasStarted => WasScheduled || (MinCount == 1 && !IsInCycle);
+    public bool HasStarted => (WasScheduled && !_isRestarting) || (MinCount == 1 && !IsInCycle);
 
     /// <summary>
     /// Whether enough pods have been scheduled together. Any pod that is or was bound proves this, because none is
@@ -115,6 +127,12 @@ internal sealed class Gang(ResourceKey key)
     public bool IsEmpty =>
         Group is null && AssignedCount == 0 && _waiting.Count == 0 && Reserved.Count == 0 && _children.Count == 0;
 
+    private int RunningCount =>
+        IsComposite ? _children.Count(part => part.IsRunning) : _assigned.Count(pod => !pod.IsTerminating);
+
+    private int SucceededCount =>
+        IsComposite ? _children.Count(part => part.SucceededCount >= part._minCount) : _succeededUids.Count;
+
     private bool HasEnough => !IsInCycle && !IsTooDeep && WaitingMemberCount >= MinCount;
 
     /// <summary>Returns the pods with which a ready gang can start.</summary>
@@ -136,12 +154,14 @@ internal sealed class Gang(ResourceKey key)
         {
             Together = null;
             WasScheduled = false;
+            _isRestarting = false;
+            if (Group is not null) _succeededUids.Clear();
         }
 
         Group = group;
         var spec = IsComposite ? group?.As<CompositePodGroup>().Spec : group?.As<PodGroup>().Spec;
         var status = IsComposite ? group?.As<CompositePodGroup>().Status : group?.As<PodGroup>().Status;
-        MinCount = spec?.MinCount ?? int.MaxValue;
+        _minCount = spec?.MinCount ?? int.MaxValue;
         ParentName = spec?.ParentCompositePodGroupName;
         _endsTogether = spec?.EndsTogether == true;
         IsReported = status?.Conditions.IsTrue(PodGroupStatus.InitiallyScheduledOf(key.Resource)) == true;
@@ -192,6 +212,7 @@ internal sealed class Gang(ResourceKey key)
             else gang._assigned.Remove(pod);
             if (next != SchedulingPhase.Nominated) gang.Reserved.Remove(pod);
             gang.WasScheduled |= gang.AssignedCount > 0;
+            if (hasNode && !pod.IsTerminating) gang._isRestarting = false;
         }
 
         // This child may fit where its siblings did not.
@@ -204,6 +225,22 @@ internal sealed class Gang(ResourceKey key)
         foreach (var gang in SelfAndAncestors) gang.WasScheduled = true;
     }
 
+    /// <summary>Records that one of this PodGroup's pods has completed its work.</summary>
+    public void OnPodSucceeded(string uid)
+    {
+        if (_succeededUids.Count < _minCount) _succeededUids.Add(uid);
+    }
+
+    /// <summary>Requires the members to start together again.</summary>
+    /// <returns>False if that was already required.</returns>
+    public bool Restart()
+    {
+        if (_isRestarting || !WasScheduled) return false;
+        _isRestarting = true;
+        ClearUnschedulable();
+        return true;
+    }
+
     /// <summary>Records that the gang did not fit.</summary>
     public void MarkUnschedulable(ClusterState state) =>
         _unschedulableAt = (state.Nodes.AvailabilityVersion, state.Queues.Tree);
@@ -214,7 +251,7 @@ internal sealed class Gang(ResourceKey key)
 
     public override string ToString() => $"{key.Resource.Kind.Kind} \"{Name}\"";
 
-    private void ClearUnschedulable()
+    public void ClearUnschedulable()
     {
         foreach (var gang in SelfAndAncestors) gang._unschedulableAt = default;
     }

@@ -36,10 +36,10 @@ internal sealed class GangMap(NodeTable nodes)
     }
 
     /// <summary>Records that a pod has finished on its node.</summary>
-    public void OnPodFinished(Pod pod)
-    {
-        if (GroupOf(pod) is { } key) _gangs.GetValueOrDefault(NameOf(key))?.OnPodFinished();
-    }
+    public void OnPodFinished(Pod pod) => Find(pod)?.OnPodFinished();
+
+    /// <summary>Returns the pod's gang if that is known, and otherwise null.</summary>
+    public Gang? Find(Pod pod) => GroupOf(pod) is { } key ? _gangs.GetValueOrDefault(NameOf(key)) : null;
 
     /// <summary>Returns the pod's gang, or null if it is not in a group.</summary>
     public Gang? Of(Pod pod) => GroupOf(pod) is { } key ? Of(key) : null;

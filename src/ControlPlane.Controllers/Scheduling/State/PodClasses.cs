@@ -143,7 +143,10 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         var key = KeyOf(spec);
         if (_constraints.Count >= SpecCountMax) _constraints.Clear();
         _constraints.TryAdd(key, PodConstraints.Of(spec));
-        return _specs.GetOrAdd(spec, new SpecDemand(demand, _constraints[key], string.Concat(demand) + key));
+
+        // The views are plain values, so equal JSON means equal affinity.
+        var affinity = spec.Affinity is null ? "" : JsonSerializer.Serialize(spec.Affinity, Affinity.TypeInfo);
+        return _specs.GetOrAdd(spec, new SpecDemand(demand, _constraints[key], string.Concat(demand) + key + affinity));
     }
 
     // Must cover every field that PodConstraints reads.
@@ -161,10 +164,11 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
             key.Append('\n').Append(name).Append('=').Append(value);
         }
 
-        // Affinity is rare, so compare it as JSON. The views are plain values, so equal JSON means equal constraints.
-        if (spec.Affinity is not null)
+        // Inter-pod affinity differs for each app, and would have each of them evaluate all nodes.
+        if (spec.Affinity?.NodeAffinity is { } nodeAffinity)
         {
-            key.Append("\naffinity ").Append(JsonSerializer.Serialize(spec.Affinity, Affinity.TypeInfo));
+            var affinity = new Affinity { NodeAffinity = nodeAffinity };
+            key.Append("\naffinity ").Append(JsonSerializer.Serialize(affinity, Affinity.TypeInfo));
         }
 
         foreach (var toleration in spec.Tolerations) key.Append('\n').Append(toleration);

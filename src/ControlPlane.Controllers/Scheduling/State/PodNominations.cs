@@ -30,6 +30,7 @@ internal sealed class PodNominations(ClusterState state, RoundPlacer placer)
             else if (!pod.IsReserving && !CapacityOf(pod).IsBeingFreed) state.Release(pod);
         }
 
+        state.Promotion.Protect(ready);
         return ready;
     }
 

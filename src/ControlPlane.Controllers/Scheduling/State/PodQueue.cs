@@ -22,7 +22,15 @@ internal sealed class PodQueue(string name, QueueNode? node)
     /// <summary>The maximum number of pods that may overtake a pod that packs badly. 0 disables overtaking.</summary>
     public int OvertakingMax { get; init; }
 
-    /// <summary>The pending pods, in scheduling order.</summary>
+    /// <summary>The maximum run time that it or an ancestor sets, or null.</summary>
+    public long? RunTimeMaxSeconds { get; init; }
+
+    public SubmitterTurns Turns { get; init; } = new(isEnabled: true);
+
+    /// <summary>Whether any pod that got a node had a submitter.</summary>
+    public bool HasSubmitters { get; private set; }
+
+    /// <summary>The pending pods, by priority and age. <see cref="Turns"/> gives the scheduling order.</summary>
     public IReadOnlyCollection<ScheduledPod> Waiting => _waiting;
 
     /// <summary>The pods that have a node, by descending priority and then by time of placement.</summary>
@@ -38,6 +46,9 @@ internal sealed class PodQueue(string name, QueueNode? node)
 
     /// <summary>The number of pending pods in each class.</summary>
     public IReadOnlyDictionary<PodClass, int> Classes => _classes;
+
+    /// <summary>The number of pending pods that belong to a group.</summary>
+    public int GroupedCount { get; private set; }
 
     /// <summary>Returns the total requests of the pending pods, by resource.</summary>
     public Dictionary<int, Int128> Requested()
@@ -55,7 +66,12 @@ internal sealed class PodQueue(string name, QueueNode? node)
     }
 
     /// <summary>Adds a pod that has a node.</summary>
-    public void AddAssigned(ScheduledPod pod) => _assigned.Add(pod);
+    public void AddAssigned(ScheduledPod pod)
+    {
+        _assigned.Add(pod);
+        HasSubmitters |= pod.Submitter.Length > 0;
+        if (pod.Phase != SchedulingPhase.Nominated) Turns.OnStarted(pod);
+    }
 
     /// <summary>Removes a pod that had a node.</summary>
     public void RemoveAssigned(ScheduledPod pod) => _assigned.Remove(pod);
@@ -80,6 +96,8 @@ internal sealed class PodQueue(string name, QueueNode? node)
 
     private void Count(ScheduledPod pod, int change)
     {
+        Turns.CountPending(pod, change);
+        if (pod.Gang is not null) GroupedCount += change;
         var count = _classes.GetValueOrDefault(pod.Class) + change;
         if (count == 0) _classes.Remove(pod.Class);
         else _classes[pod.Class] = count;

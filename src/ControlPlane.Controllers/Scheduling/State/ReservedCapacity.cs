@@ -29,6 +29,23 @@ internal static class ReservedCapacity
             .Sum(amount => tree.DominantShareOf(new Dictionary<int, Int128>([amount])));
     }
 
+    /// <summary>Returns whether such a pod would fit on a node if nothing were reserved there.</summary>
+    public static bool Blocks(ClusterState state, ScheduledPod pod)
+    {
+        var nodes = state.Nodes;
+        return state.Reserving.GroupBy(holder => nodes.RowOf(holder.NodeName!)).Any(reserved => reserved.Key >= 0
+            && pod.Class.IsAdmittedBy(nodes, reserved.Key) && pod.Class.Requests.All(request =>
+                request.Amount - nodes.FreeOf(reserved.Key, request.Resource)
+                    <= reserved.Sum(holder => NodeTable.AmountOf(holder.Class.Requests, request.Resource))));
+    }
+
+    /// <summary>Returns the holder's latest start, if the reservation lasts until then. Otherwise null.</summary>
+    public static DateTimeOffset? PromisedStartIn(ClusterState state)
+    {
+        if (!state.HasLastingReservations || new CapacityForecast(state).StartOfHolder() is not { } start) return null;
+        return start - state.History.ReservedSince <= TimeLimits.HorizonOf(state) ? start : null;
+    }
+
     /// <summary>Returns the reserved amounts that other pods still occupy, by resource.</summary>
     public static Dictionary<int, Int128> UncollectedIn(ClusterState state)
     {

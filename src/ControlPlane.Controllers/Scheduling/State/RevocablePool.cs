@@ -74,7 +74,8 @@ internal sealed class RevocablePool(ClusterState state)
     public IEnumerable<ScheduledPod> CandidatesOf(PodQueue queue, Func<PodClass, bool> include)
     {
         var classes = queue.Classes.Keys.Where(wanted => Admits(wanted, queue) && include(wanted)).ToHashSet();
-        return classes.Count == 0 ? [] : queue.Waiting.Where(pod => classes.Contains(pod.Class) && MayBorrow(pod));
+        if (classes.Count == 0) return [];
+        return queue.Turns.Order(queue.Waiting.Where(pod => classes.Contains(pod.Class) && MayBorrow(pod)));
     }
 
     private void Refresh(string nodeName, RevocableCapacity report)
@@ -104,7 +105,7 @@ internal sealed class RevocablePool(ClusterState state)
             }
 
             var view = pod.Pod.As<Pod>();
-            if (!view.IsBound || !Reclaiming.Lends(view) || view.Metadata.CreationTimestamp > report.Time) continue;
+            if (!view.IsBound || !Reclaiming.Lends(view) || pod.BoundAt > report.Time) continue;
             cpu += NodeTable.AmountOf(pod.Class.Requests, NodeTable.CpuResource);
             memory += NodeTable.AmountOf(pod.Class.Requests, NodeTable.MemoryResource);
         }

@@ -82,7 +82,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         {
             if (queue.Node is not { } node) continue;
             var gangs = new Dictionary<int, GangShape>();
-            var waiting = queue.Waiting.Where(pod => pod.Gang?.StartsWith is not null || CanTry(pod));
+            var waiting = queue.Turns.Order(TriableIn(queue));
             if (queue.OvertakingMax > 0)
             {
                 var overtaking = new Overtaking(queue.OvertakingMax, pod => pod.Class.FitsBadly(packing));
@@ -114,9 +114,25 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         return placed;
     }
 
+    /// <summary>Runs a round for some single pods, which are in the order of their queues.</summary>
+    public List<ScheduledPod> PlaceOnly(List<ScheduledPod> pods, int placementsMax)
+    {
+        var candidates = pods.Where(CanTry).GroupBy(pod => pod.Queue)
+            .Select(line => line.Key.Turns.Order(line).ToList()).ToList();
+        if (candidates.Count == 0) return [];
+        var lines = candidates.ConvertAll(
+            line => new QueueBacklog(line[0].Queue.Node!, [.. line.Select(pod => pod.Class)]));
+        var placed = Place(lines, candidates, placementsMax);
+        state.Promotion.Protect(placed);
+        return placed;
+    }
+
     /// <param name="candidates">The pods of each line.</param>
     public List<ScheduledPod> Place(List<QueueBacklog> lines, List<List<ScheduledPod>> candidates, int placementsMax)
     {
+        var reserving = state.HasLastingReservations ? state.Reserving.FirstOrDefault()?.Queue.Node : null;
+        state.Queues.Tree.Turns.Reserved =
+            reserving is null ? null : (reserving, PodClass.TotalOf(state.Reserving.Select(pod => pod.Class)));
         Round.Place(state.Nodes, state.Queues.Tree, lines, placementsMax, state.Nodes.SharesRevocable ? null : packing);
         var placed = new List<ScheduledPod>();
         for (var line = 0; line < lines.Count; line++)
@@ -172,6 +188,13 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         }
 
         return pods;
+    }
+
+    // Every change in the cluster starts a round, which must not visit each pod of a backlog that cannot start.
+    private IEnumerable<ScheduledPod> TriableIn(PodQueue queue)
+    {
+        if (queue.GroupedCount == 0 && !queue.Classes.Keys.Any(wanted => state.CanTry(wanted, queue))) return [];
+        return queue.Waiting.Where(pod => pod.Gang?.StartsWith is not null || CanTry(pod));
     }
 
     private bool CanTry(ScheduledPod pod) =>

@@ -27,6 +27,7 @@ internal sealed class ScheduledPod
         Reported = view.Status.Conditions.Find("PodScheduled") is { Status: "False" } condition
             ? condition.Message
             : null;
+        Submitter = view.Metadata.Annotations?.GetValueOrDefault(Api.Kinds.Queues.Queue.SubmitterAnnotation) ?? "";
         Pod = pod;
         Class = podClass;
         Update(pod, podClass);
@@ -51,6 +52,9 @@ internal sealed class ScheduledPod
 
     /// <summary>Its gang, or null if it is not in a group.</summary>
     public Gang? Gang { get; init; }
+
+    /// <summary>The user who submitted it, or "" if none is recorded.</summary>
+    public string Submitter { get; }
 
     public int Priority { get; private set; }
 
@@ -81,8 +85,33 @@ internal sealed class ScheduledPod
     /// <summary>Whether it was bound as a borrower, and now holds regular capacity. Its agent is not told.</summary>
     public bool IsPromotedBorrower { get; set; }
 
+    /// <summary>Whether pods were preempted for its last nomination.</summary>
+    public bool HasPreempted { get; set; }
+
+    /// <summary>Whether it succeeds a departed pod of its service. See <see cref="ServiceReplacements"/>.</summary>
+    public bool FillsVacancy { get; set; }
+
+    /// <summary>Whether <see cref="ServiceReplacements"/> has seen it leave.</summary>
+    public bool HasLeft { get; set; }
+
+    /// <summary>Whether it is gone, and only holds its capacity. See <see cref="VacatedCapacity"/>.</summary>
+    public bool IsVacated { get; set; }
+
+    /// <summary>When it got its node, or null until the watch has reported that.</summary>
+    public DateTimeOffset? BoundAt
+    {
+        get
+        {
+            var view = Pod.As<Pod>();
+            return view.IsBound ? view.Status.Conditions.Find("PodScheduled")?.LastTransitionTime ?? _created : null;
+        }
+    }
+
     /// <summary>Whether the scheduler is preempting it.</summary>
     public bool IsVictim { get; set; }
+
+    /// <summary>If so, whether only because another member of its group is.</summary>
+    public bool IsCompanion { get; set; }
 
     /// <summary>If so, the rule that allows it.</summary>
     public Ground Ground { get; set; }
@@ -94,7 +123,7 @@ internal sealed class ScheduledPod
     public bool IsGraceCapped { get; set; }
 
     /// <summary>Whether its resources will be freed without further action.</summary>
-    public bool IsTerminating => IsVictim || _isBeingDeleted;
+    public bool IsTerminating => IsVictim || (_isBeingDeleted && !IsVacated);
 
     /// <summary>Whether it never finishes by itself.</summary>
     public bool IsService { get; private set; }
@@ -223,6 +252,7 @@ internal sealed class ScheduledPod
         Phase = next;
         NodeName = nodeName;
         IsReserving &= next == SchedulingPhase.Nominated;
+        HasPreempted &= nodeName is not null;
         if (nodeName is null || next == SchedulingPhase.Bound) NewPorts = [];
     }
 }

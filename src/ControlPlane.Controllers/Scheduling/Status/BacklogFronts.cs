@@ -28,7 +28,7 @@ internal sealed class BacklogFronts(ClusterState state)
 
     private static HashSet<object> FrontOf(PodQueue queue) =>
     [
-        .. queue.Waiting.GroupBy(pod => pod.Class)
+        .. queue.Turns.Order(queue.Waiting).GroupBy(pod => pod.Class)
             .SelectMany(alike => alike.Select(UnitOf).Distinct().Take(FrontCount)),
     ];
 

@@ -1,6 +1,4 @@
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
-using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
 
@@ -13,8 +11,7 @@ internal sealed class ObstacleMessages(ClusterState state)
         "Nothing is preempted: the pods in its way have no lower priority, or fair sharing protects them. "
         + "It waits for its turn: as pods finish, the queue that has used less goes first.";
 
-    // By queue, the ReplicaSets that run pods, by namespace and Deployment.
-    private readonly Dictionary<PodQueue, ILookup<(string?, string), string>> _replicaSets = [];
+    private readonly RunningServices _services = new(state);
     private readonly TurnMessages _turns = new(state);
 
     private string ReservationEnd => state.HasLastingReservations ? "until it starts or stalls" : "up to five minutes";
@@ -27,7 +24,8 @@ internal sealed class ObstacleMessages(ClusterState state)
         // The limit itself is the cause, unless something protects the pods under it.
         var isLimited = state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is not null;
         if (obstacle == Obstacle.None || (isLimited && obstacle < Obstacle.Policy)) return null;
-        var rollout = IsRollingOut(pod) ? " For a rollout to proceed in place, raise its maxUnavailable." : "";
+        var rollout = _services.IsRollingOut(pod)
+            ? " For a rollout to proceed in place, raise its maxUnavailable." : "";
         // Each turn swaps the obstacles of two queues, and every new text would be a write.
         if (_turns.WaitsForTurn(pod, obstacle))
         {
@@ -44,9 +42,10 @@ internal sealed class ObstacleMessages(ClusterState state)
                 "Request less, or raise the queue's guarantee or tier"),
             Obstacle.Policy => ("its preemptionPolicy is Never", "Use a priority class that preempts"),
             Obstacle.Reservation when state.Reserving.FirstOrDefault() is { } holder =>
-                ($"the free capacity is reserved for {NameOf(holder)}", $"Wait {ReservationEnd}, or add capacity"),
+                ($"the free capacity is reserved for {NameOf(holder, pod)}",
+                    $"Wait {ReservationEnd}, or add capacity"),
             Obstacle.Cycle => ("it would repeat a cycle of preemptions between queues", "Wait, or add capacity"),
-            Obstacle.Budget => ($"PodDisruptionBudget \"{record.Budget}\" allows no more disruptions",
+            Obstacle.Budget => ($"{BudgetOf(record, pod)} allows no more disruptions",
                 "Relax that budget, or add capacity"),
             _ => (null, null),
         };
@@ -61,36 +60,16 @@ internal sealed class ObstacleMessages(ClusterState state)
         return new($"Nothing is preempted: {cause}.{exclusion}", $"{cure}.{rollout}");
     }
 
-    /// <summary>Returns whether such a pod would fit on a node if nothing were reserved there.</summary>
-    public static bool IsBlockedByReservation(ClusterState state, ScheduledPod pod)
+    // Whoever reads a pod's message may have no access to other namespaces.
+    private static string NameOf(ScheduledPod holder, ScheduledPod reader)
     {
-        var nodes = state.Nodes;
-        return state.Reserving.GroupBy(holder => nodes.RowOf(holder.NodeName!)).Any(reserved => reserved.Key >= 0
-            && pod.Class.IsAdmittedBy(nodes, reserved.Key) && pod.Class.Requests.All(request =>
-                request.Amount - nodes.FreeOf(reserved.Key, request.Resource)
-                    <= reserved.Sum(holder => NodeTable.AmountOf(holder.Class.Requests, request.Resource))));
+        var queue = $"queue \"{holder.Queue.Name}\"";
+        if (holder.Pod.Namespace != reader.Pod.Namespace) return queue;
+        return $"{holder.Gang?.StartsWith?.ToString() ?? $"pod \"{holder.Pod.Name}\""} of {queue}";
     }
 
-    private static string NameOf(ScheduledPod holder) =>
-        $"{holder.Gang?.StartsWith?.ToString() ?? $"pod \"{holder.Pod.Name}\""} of queue \"{holder.Queue.Name}\"";
-
-    private bool IsRollingOut(ScheduledPod pod)
-    {
-        if (ReplicaSetOf(pod) is not { } own) return false;
-        if (!_replicaSets.TryGetValue(pod.Queue, out var running))
-        {
-            running = _replicaSets[pod.Queue] = pod.Queue.Assigned.Where(other => !other.IsTerminating)
-                .Select(other => (other.Pod.Namespace, Name: ReplicaSetOf(other))).Where(one => one.Name is not null)
-                .Distinct().ToLookup(one => (one.Namespace, DeploymentOf(one.Name!)), one => one.Name!);
-        }
-
-        return running[(pod.Pod.Namespace, DeploymentOf(own))].Any(name => name != own);
-    }
-
-    private static string? ReplicaSetOf(ScheduledPod pod) =>
-        pod.Pod.As<Pod>().Metadata.ControllerRef is { Kind: "ReplicaSet" } owner ? owner.Name : null;
-
-    // A Deployment names its ReplicaSets after itself and the hash of their template.
-    private static string DeploymentOf(string replicaSet) =>
-        replicaSet.LastIndexOf('-') is var end and > 0 ? replicaSet[..end] : replicaSet;
+    private static string BudgetOf(SearchRecord record, ScheduledPod reader) =>
+        record.Budget?.Split('/')[0] == reader.Pod.Namespace
+            ? $"PodDisruptionBudget \"{record.Budget}\""
+            : "a PodDisruptionBudget of another namespace";
 }

@@ -51,7 +51,9 @@ internal sealed record PendingReason(string Text, string Advice)
 
         if (state.Offers.All.Count > 0 && state.Offers.Blocking(pod.Class, queue).FirstOrDefault() is { } offer)
         {
-            return new($"the capacity that it needs is offered to framework \"{offer.Framework.Name}\".",
+            var framework = offer.Framework.Name.Namespace == pod.Pod.Namespace
+                ? $"framework \"{offer.Framework.Name}\"" : "a framework of another namespace";
+            return new($"the capacity that it needs is offered to {framework}.",
                 "The offer ends within seconds, and pending pods get what the framework does not use.");
         }
 
@@ -77,7 +79,9 @@ internal sealed record PendingReason(string Text, string Advice)
             explanations.Add(pod.Class, explanation = FitDiagnosis.Of(state.Nodes, pod.Class));
         }
 
-        return new($"{explanation}", AdviceOf(explanation.Nearest));
+        var advice = AdviceOf(explanation.Nearest);
+        var isTooLarge = explanation.Nearest is { Shortages.IsEmpty: false } && !pod.Class.FitsEmptyNode(state.Nodes);
+        return new($"{explanation}", isTooLarge ? $"{advice} It fits no node, even an empty one.".TrimStart() : advice);
     }
 
     /// <param name="own">The pod's own group.</param>

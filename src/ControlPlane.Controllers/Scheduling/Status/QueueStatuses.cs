@@ -69,6 +69,10 @@ internal static class QueueStatuses
             };
             if (heldBack.TryGetValue(node, out var amounts)) status["heldBack"] = Quantities(state.Nodes, amounts);
             if (state.StoredUsage.Of(node) is { } past) status[StoredUsage.Field] = past;
+            if (!state.HasLevel7) return status;
+            PoolStatus.AddTo(status, state, node.Name);
+            var fair = Quantities(state.Nodes, entitled.GetValueOrDefault(node, []));
+            if (fair.Count > 0) status["entitled"] = fair;
             return status;
         }
     }
@@ -141,7 +145,7 @@ internal static class QueueStatuses
         foreach (var (resource, amount) in more) sum[resource] = sum.GetValueOrDefault(resource) + amount;
     }
 
-    private static JsonObject Quantities(NodeTable nodes, Amounts amounts)
+    internal static JsonObject Quantities(NodeTable nodes, Amounts amounts)
     {
         var byName = new SortedDictionary<string, JsonNode?>(StringComparer.Ordinal);
         foreach (var (resource, amount) in amounts)

@@ -26,6 +26,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
 
     // Valid while the state has the search version _diagnosedAt.
     private readonly Dictionary<PodClass, FitDiagnosis> _explanations = [];
+    private readonly ReportLine _line = new();
     private object? _diagnosedAt;
 
     /// <summary>Writes the reasons that have changed.</summary>
@@ -41,7 +42,8 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         var obstacles = new ObstacleMessages(state);
         var fronts = new BacklogFronts(state);
         var reserved = state.Gangs.All.SelectMany(gang => gang.Reserved).Union(state.Reserving);
-        foreach (var pod in state.Waiting.Concat(reserved))
+        var pending = _line.Next(state, now, pod => IsDue(state, pod, now) || HasLostNomination(pod));
+        foreach (var pod in pending.Concat(reserved))
         {
             if (due.Count == ReportsMax) break;
             // Its namespace is not in the cache yet.
@@ -51,6 +53,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
             if (_explanations.Count >= diagnosedCountMax && !_explanations.ContainsKey(pod.Class))
             {
                 hasMore = true;
+                if (_line.HasMore) break;
                 continue;
             }
 
@@ -74,7 +77,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         {
             await ReportAsync(report.Pod, report.Message, null, stop);
         });
-        return hasMore || due.Count == ReportsMax;
+        return hasMore || _line.HasMore || due.Count == ReportsMax;
     }
 
     private static bool IsDue(ClusterState state, ScheduledPod pod, TimeSpan now)
@@ -101,8 +104,14 @@ internal sealed class UnschedulableReporter(ControllerContext context)
     public async Task ReportAsync(
         ScheduledPod pod, string message, string? nominatedNode, CancellationToken cancellationToken)
     {
-        context.Events.Record(ClusterState.SchedulerName, new PlanStep.Event(
-            pod.Pod.Key, pod.Pod.Uid, pod.Pod.ResourceVersion.ToString(), "Warning", "FailedScheduling", message));
+        // The events of a large backlog would double its writes, and displace those of other teams.
+        if (nominatedNode is not null || pod.Queue.Classes.GetValueOrDefault(pod.Class) <= ReportLine.SmallBacklogMax)
+        {
+            var version = pod.Pod.ResourceVersion.ToString();
+            context.Events.Record(ClusterState.SchedulerName,
+                new PlanStep.Event(pod.Pod.Key, pod.Pod.Uid, version, "Warning", "FailedScheduling", message));
+        }
+
         var condition = new JsonObject
         {
             ["type"] = "PodScheduled",

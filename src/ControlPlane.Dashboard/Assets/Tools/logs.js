@@ -1,5 +1,6 @@
 // The log panel: the lines of all pods of a workload, merged by time. An app's log is searched on the server.
 import { parse, plain } from './ansi.js';
+import { stream } from './connection.js';
 import { readLines, request } from './requests.js';
 
 const LINES_MAX = 5000;
@@ -121,6 +122,15 @@ function show(lines) {
   showCount();
 }
 
+// A new stream repeats the existing lines.
+function clear() {
+  [shown, held] = [[], []];
+  view.replaceChildren();
+  if (!isApp) return;
+  panel.hidden = false;
+  count.textContent = 'searching';
+}
+
 async function follow() {
   for (;;) {
     const { signal } = reading = new AbortController();
@@ -131,24 +141,16 @@ async function follow() {
       continue;
     }
     try {
-      const response = await request('/log', logQuery(), { signal });
-      if (response.status === 401) return;
-      if (response.status === 403) panel.hidden = true;
-      if (response.ok) {
-        // A new stream repeats the existing lines.
-        [shown, held] = [[], []];
-        view.replaceChildren();
-        if (isApp) {
-          panel.hidden = false;
-          count.textContent = 'searching';
-        }
-        await readLines(response.body, show);
+      const status = await stream('/log', logQuery(), { signal, onStart: clear, onLines: show });
+      if (status === 401) return;
+      if (status === 403) panel.hidden = true;
+      if (status === 200) {
         // A log that ends in the past is complete.
         if (isApp && Date.parse(param('until')) < Date.now() && !signal.aborted) {
           await new Promise(resolve => signal.addEventListener('abort', resolve));
         }
       } else {
-        count.textContent = `The server returned ${response.status}; trying again.`;
+        count.textContent = `The server returned ${status}; trying again.`;
       }
     } catch {
       // The server is unreachable, or the displayed time has changed. The next iteration reconnects.

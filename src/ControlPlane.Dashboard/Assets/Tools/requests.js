@@ -13,10 +13,15 @@ export async function readLines(body, onLines) {
     if (done) return;
     const lines = (rest + value).split('\n');
     rest = lines.pop();
-    try {
-      onLines(lines.filter(Boolean).map(line => JSON.parse(line)));
-    } catch (error) {
-      reportError(error);
-    }
+    parseLines(lines, onLines);
+  }
+}
+
+/** Calls back with the values of lines of JSON. An error in the callback does not end their stream. */
+export function parseLines(lines, onLines) {
+  try {
+    onLines(lines.filter(Boolean).map(line => JSON.parse(line)));
+  } catch (error) {
+    reportError(error);
   }
 }

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using ControlPlane.Cli;
 using ControlPlane.Platform;
 
@@ -29,9 +30,11 @@ internal static class DashboardTokenCommand
             controlplane dashboard token --list
             controlplane dashboard token wallboard --namespace shop --revoke
             """) { name, lifetime, list, revoke };
+        var json = JsonOutput.AddTo(command);
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
+            var isJson = json.IsWantedWith(list, parsed);
             var client = parsed.GetValue(name)!;
             var duration = lifetime.Get(parsed);
             Validate(client, duration, parsed.GetValue(lifetime)!);
@@ -46,9 +49,7 @@ internal static class DashboardTokenCommand
             var scope = @namespace is null ? "all namespaces" : $"namespace {@namespace}";
             if (parsed.GetValue(list))
             {
-                var rows = await tokens.ListAsync(cancellationToken);
-                if (rows.Count == 0) terminal.Error.WriteLine("No dashboard tokens.");
-                else new TablePrinter(terminal.Out).Print([["NAME", "NAMESPACE", "CREATED"], .. rows]);
+                Print(terminal, await tokens.ListAsync(cancellationToken), isJson);
             }
             else if (parsed.GetValue(revoke))
             {
@@ -72,6 +73,24 @@ internal static class DashboardTokenCommand
             return ExitCode.Success;
         });
         return command;
+    }
+
+    private static void Print(Terminal terminal, List<DashboardToken> tokens, bool isJson)
+    {
+        if (isJson)
+        {
+            terminal.Out.WriteJson(JsonOutput.ListOf(tokens.Select(token => new JsonObject
+            {
+                ["name"] = token.Name,
+                ["namespace"] = token.Namespace,
+                ["created"] = token.Created,
+            })));
+            return;
+        }
+
+        var rows = tokens.Select(token => new[] { token.Name, token.Namespace ?? "<all>", token.Created });
+        if (tokens.Count == 0) terminal.Error.WriteLine("No dashboard tokens.");
+        else new TablePrinter(terminal.Out).Print([["NAME", "NAMESPACE", "CREATED"], .. rows]);
     }
 
     private static void Validate(string name, TimeSpan lifetime, string typedLifetime)

@@ -7,6 +7,9 @@ using ControlPlane.Client;
 
 namespace ControlPlane.Commands.Access;
 
+/// <param name="Namespace">Null for all.</param>
+internal sealed record DashboardToken(string Name, string? Namespace, string Created);
+
 /// <summary>
 /// The objects behind <c>controlplane dashboard token</c>: a ServiceAccount that is bound to the role <c>view</c>.
 /// </summary>
@@ -40,18 +43,15 @@ internal sealed class DashboardTokens(Cluster cluster, string? @namespace)
     }
 
     /// <summary>Returns each name with its namespace and the time of its first token.</summary>
-    public async Task<List<string[]>> ListAsync(CancellationToken cancellationToken)
+    public async Task<List<DashboardToken>> ListAsync(CancellationToken cancellationToken)
     {
         var accounts = await cluster.Client.ListAsync(
             ServiceAccount.Resource, new(@namespace, Label), cancellationToken);
         return [.. from account in accounts.Items
             let metadata = account.ToDocument().Metadata()
             let isClusterWide = account.Name.StartsWith(ClusterPrefix, StringComparison.Ordinal)
-            select new[]
-            {
-                metadata.Text("labels", Label), isClusterWide ? "<all>" : account.Namespace!,
-                metadata.Text("creationTimestamp"),
-            }];
+            select new DashboardToken(metadata.Text("labels", Label), isClusterWide ? null : account.Namespace,
+                metadata.Text("creationTimestamp"))];
     }
 
     /// <returns>False if there is no such name.</returns>

@@ -124,7 +124,7 @@ internal static class KeysCommand
 
     private static string SerialIn(string path)
     {
-        var text = File.ReadAllText(path);
+        var text = BoundedInput.ReadText(path);
         try
         {
             using var certificate = text.Contains("-----BEGIN") ? X509Certificate2.CreateFromPem(text)

@@ -78,6 +78,7 @@ internal static class AgentCommand
         MemoryCapacityBytes = given.FindValue(AgentFlags.MemoryCapacity),
         LogRetention = given.Get(AgentFlags.LogRetention),
         LogRetentionBytes = given.FindValue(AgentFlags.LogRetentionSize),
+        JobResultsBytes = given.FindValue(AgentFlags.JobResultsSize),
         UsageInterval = given.Get(AgentFlags.UsageInterval),
         NodeAddress = given.Find(AgentFlags.Address),
         Labels = given.Find(AgentFlags.Labels) ?? options.Labels,
@@ -139,7 +140,9 @@ internal static class AgentCommand
     // systemd sends the same signal for a restart of the unit and for a shutdown of the host.
     private static async Task StopAsync(AgentHost agent, ConsoleLog log)
     {
-        if (await Systemctl.IsShuttingDownAsync())
+        var isShuttingDown = await Systemctl.IsShuttingDownAsync();
+        if (isShuttingDown is null) log.LogWarning("systemd does not respond; assuming that the host stays up");
+        if (isShuttingDown == true)
         {
             log.LogInformation("the host is shutting down; stopping {Count} pods", agent.PodCount);
             await agent.ShutDownAsync();
@@ -206,7 +209,7 @@ internal static class AgentCommand
     {
         try
         {
-            return await File.ReadAllTextAsync(path, stop);
+            return await Task.Run(() => BoundedInput.ReadText(path), stop).WaitAsync(stop);
         }
         catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {

@@ -14,7 +14,6 @@ using ControlPlane.Hosting;
 using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
-using ControlPlane.Server.Security;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Commands.Daemons;
@@ -61,7 +60,6 @@ internal static class DevCommand
         {
             var given = DevFlags.Read(result, row => row.FromEnvironment);
             var log = LogSettings.Open(terminal.Error.Unescaped, "server", given);
-            var directory = Path.GetFullPath(given.Get(ServerFlags.Data));
             var paths = result.GetValue(apply)!;
             var isDemo = result.GetValue(demo);
             if (result.GetValue(untilComplete) && paths.Length == 0 && !isDemo)
@@ -76,17 +74,17 @@ internal static class DevCommand
             // Read the manifests first, so that an invalid file fails before anything starts.
             var manifests = paths.Length == 0 ? [] : await Manifests.ReadAsync(paths, terminal.In, stop);
             if (isDemo) manifests = [.. Manifests.Demo(), .. manifests];
-            var settings = new ServerSettings(given.With(ServerFlags.Name, "dev").With(ServerFlags.Data, directory))
+            var files = DevDirectory.Prepare(given[ServerFlags.Data], given[DevFlags.KubeConfig], terminal.Error);
+            var settings = new ServerSettings(given.With(ServerFlags.Name, "dev").With(ServerFlags.Data, files.Data))
             {
                 NodeLoss = simulatedCount > QuickNodesMax ? new() : NodeLossTimes.Quick,
             };
-            var configPath = Path.GetFullPath(given.Find(DevFlags.KubeConfig) ?? Path.Combine(directory, "kubeconfig"));
             foreach (var line in Rootless.Limitations(chosen.Kind, namespaceError))
             {
                 terminal.Error.WriteLine($"Note: {line}");
             }
 
-            var run = new Run(terminal, log, directory, configPath, simulatedCount, given);
+            var run = new Run(terminal, log, files, simulatedCount, given);
             return await run.RunAsync(settings, manifests, isDemo, result.GetValue(untilComplete), stop);
         });
         return command;
@@ -99,18 +97,17 @@ internal static class DevCommand
         return given.Get(DevFlags.UserNamespace) ? Rootless.Enter() : "--user-namespace is false";
     }
 
-    private sealed class Run(Terminal terminal, ConsoleLog log, string directory, string kubeconfig, int simulatedNodes,
-        Settings given)
+    private sealed class Run(Terminal terminal, ConsoleLog log, DevDirectory files, int simulatedNodes, Settings given)
     {
         public async Task<int> RunAsync(ServerSettings settings,
             IReadOnlyList<ManifestItem> manifests, bool isDemo, bool untilComplete, CancellationToken stop)
         {
             using var traces = TraceExport.Start("controlplane", log);
             await using var server = await ServerHost.StartAsync(settings, log, stop);
-            AdminKubeConfig.Write(kubeconfig, [server.Url], server.Identity);
+            files.WriteKubeConfig(server.Url, server.Identity);
 
             // A script may run `image load` as soon as the cluster is ready, before the agent has started.
-            var agentDirectory = Path.Combine(directory, "agent");
+            var agentDirectory = Path.Combine(files.Data, "agent");
             Directory.CreateDirectory(agentDirectory);
             PrintReady(server);
 
@@ -120,12 +117,12 @@ internal static class DevCommand
             var own = connector.Options(agentDirectory) with
             {
                 Logger = log.For("agent"),
-                HiddenDirectories = [directory],
+                HiddenDirectories = [.. files.Private],
             };
             var agents = new List<AgentHost> { new(AgentCommand.Configure(own, given)) };
             if (simulatedConnector is not null)
             {
-                var options = simulatedConnector.Options(Path.Combine(directory, "simulated-agent")) with
+                var options = simulatedConnector.Options(Path.Combine(files.Data, "simulated-agent")) with
                 {
                     Logger = log.For("agent"),
                 };
@@ -173,10 +170,10 @@ internal static class DevCommand
         {
             terminal.Out.WriteLine(
                 $"Ready: {Address(server.Url)} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
-            terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
+            terminal.Out.WriteLine($"export KUBECONFIG={files.KubeConfig}");
             if (server.NewDashboardLink("127.0.0.1") is { } login) terminal.Out.WriteLine($"Dashboard: {login}");
             if (server.MesosUrl is { } mesos) terminal.Out.WriteLine($"Mesos: {mesos}");
-            if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, directory, terminal.Out);
+            if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, files.Data, terminal.Out);
             if (simulatedNodes > 0)
             {
                 terminal.Out.WriteLine(
@@ -197,7 +194,7 @@ internal static class DevCommand
         private async Task<int> ApplyAsync(
             IReadOnlyList<ManifestItem> manifests, bool untilComplete, CancellationToken stop)
         {
-            using var cluster = new Cluster(KubeConfig.Load(kubeconfig).Resolve(), null, terminal);
+            using var cluster = new Cluster(KubeConfig.Load(files.KubeConfig).Resolve(), null, terminal);
             var (applied, failures) = await ApplyCommand.RunAsync(cluster, manifests, isDryRun: false, terminal, stop);
             if (failures > 0) return ExitCode.Failed;
             return await JobFollower.RunAsync(cluster.Client, cluster.Logs,

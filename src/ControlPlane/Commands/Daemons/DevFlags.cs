@@ -14,7 +14,7 @@ internal static class DevFlags
 
     public static readonly IReadOnlyList<Setting> Selected = Table.AddAll(
     [
-        ServerFlags.Data with { Help = "Data directory.", Default = ".controlplane" },
+        ServerFlags.Data with { Help = "Data directory.", Default = DevDirectory.DefaultName },
         ServerFlags.Listen with { Help = $"Listen address of the API{AnyPort}" },
         ServerFlags.DashboardListen with
         {
@@ -23,6 +23,7 @@ internal static class DevFlags
         },
         AgentFlags.SimulatedNodes, AgentFlags.Runtime, AgentFlags.Registries, AgentFlags.UsageInterval,
         AgentFlags.KubeletDirectory, AgentFlags.LogDirectory, AgentFlags.LogRetention, AgentFlags.LogRetentionSize,
+        AgentFlags.JobResultsSize,
         ServerFlags.EtcdListen, ServerFlags.EtcdTls, ServerFlags.EtcdServers,
         ServerFlags.ClusterCidr, ServerFlags.ServiceRange, ServerFlags.AllowedOrigins, ServerFlags.MesosListen,
         ServerFlags.VolumeBackupTo, ServerFlags.VolumeBackupKeyFile,
@@ -47,10 +48,10 @@ internal static class DevFlags
         byDefault: "127.0.0.1:8443");
 
     /// <summary>
-    /// Reads only the runtime, the kubelet directory and the log settings from the environment. Others, such as
-    /// <c>CONTROLPLANE_DATA</c>, belong to this host's real server or agent.
+    /// Reads only the runtime, the registries, the kubelet directory and the log settings from the environment.
+    /// Others, such as <c>CONTROLPLANE_DATA</c>, belong to this host's real server or agent.
     /// </summary>
     public static Settings Read(ParseResult flags, Func<Setting, string?> variables) => Table.Read(
         flags, row => row == AgentFlags.Runtime || row == AgentFlags.KubeletDirectory || LogSettings.Rows.Contains(row)
-            ? variables(row) : null).Validate();
+            || row == AgentFlags.Registries ? variables(row) : null).Validate();
 }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using ControlPlane.Cli;
 using ControlPlane.Client.Logging;
 using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Listeners;
 
 namespace ControlPlane.Commands.Daemons;
 

@@ -12,6 +12,9 @@ namespace ControlPlane.Commands.Daemons;
 /// <summary><c>controlplane server</c>: runs one server of a cluster.</summary>
 internal static class ServerCommand
 {
+    /// <summary>Set by a parent that holds standard input open, and that the server must not outlive.</summary>
+    public const string ExitWithInputVariable = "CONTROLPLANE_EXIT_WITH_INPUT";
+
     public static Command Create(Terminal terminal)
     {
         var command = new CommandWithExamples("server", "Run one server of a cluster (1, 3, 5 or 7 of them).",
@@ -32,6 +35,7 @@ internal static class ServerCommand
     private static async Task<int> RunAsync(Settings given, Terminal terminal, CancellationToken stop)
     {
         var log = LogSettings.Open(terminal.Error.Unescaped, "server", given);
+        if (Environment.GetEnvironmentVariable(ExitWithInputVariable) == "1") ExitAtEndOf(terminal.In);
         OomScore.ProtectThisProcess();
         var settings = new ServerSettings(given) { Audit = AuditSettings.Open(given, log) };
         using var traces = TraceExport.Start("controlplane-server", log);
@@ -50,5 +54,17 @@ internal static class ServerCommand
         await server.RunUntilAsync(stop);
         log.LogInformation("stopping (Ctrl-C again to force)");
         return ExitCode.Success;
+    }
+
+    private static void ExitAtEndOf(TextReader input)
+    {
+        new Thread(Wait) { IsBackground = true, Name = "parent watchdog" }.Start();
+
+        void Wait()
+        {
+            // The parent writes nothing.
+            input.Read();
+            Environment.Exit(ExitCode.Failed);
+        }
     }
 }

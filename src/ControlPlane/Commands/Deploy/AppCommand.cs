@@ -165,7 +165,7 @@ internal sealed class AppCommand(Terminal terminal)
             var query = history.Read(parsed, TimeProvider.System.GetUtcNow());
             long? defaultTail = query.Since is null ? 100 : null;
             query = query with { Source = parsed.GetValue(process), Tail = parsed.GetValue(tail) ?? defaultTail };
-            return new AppLogs(app, query, parsed.GetValue(follow), history.HasTimestamps(parsed)).PrintAsync(stop);
+            return new AppLogs(app, query, parsed.GetValue(follow), history.FormatOf(parsed)).PrintAsync(stop);
         }, waits: false);
     }
 
@@ -218,14 +218,16 @@ internal sealed class AppCommand(Terminal terminal)
         {
             targets, lifetime, list, revoke,
         };
+        var json = JsonOutput.AddTo(command);
         return Define(command, (app, parsed, stop) =>
         {
+            var isJson = json.IsWantedWith(list, parsed);
             var credential = new CiCredential(app, stop);
             return (parsed.GetValue(list), parsed.GetValue(revoke)) switch
             {
                 (false, null) => credential.PrintAsync(parsed.GetValue(targets) ?? [], lifetime.Get(parsed)),
                 (false, { } id) => credential.RevokeAsync(id),
-                (true, null) => credential.ListAsync(),
+                (true, null) => credential.ListAsync(isJson),
                 _ => throw new InputException("use either --list or --revoke"),
             };
         }, waits: false);

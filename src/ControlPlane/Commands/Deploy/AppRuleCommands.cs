@@ -1,6 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Sessions;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Deploy;
 
@@ -18,7 +19,8 @@ internal sealed class AppRuleCommands(
         {
             Define(on, async (app, parsed, stop) =>
             {
-                var given = parsed.GetValue(stdin) ? await app.Terminal.In.ReadLineAsync(stop) ?? "" : null;
+                var given = parsed.GetValue(stdin)
+                    ? await BoundedInput.ReadLineAsync(app.Terminal.In, stop) ?? "" : null;
                 await AppAccessRules.SetPasswordAsync(app, parsed.GetValue(login) ?? app.Store.Name, given, stop);
             }),
             Off("Remove the password.", AppAccessRules.RemovePasswordAsync),

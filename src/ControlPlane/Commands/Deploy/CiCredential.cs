@@ -49,9 +49,20 @@ internal sealed class CiCredential(AppSession app, CancellationToken stop)
         }
     }
 
-    public async Task ListAsync()
+    public async Task ListAsync(bool isJson)
     {
         var grants = await _bindings.ListAsync(stop);
+        if (isJson)
+        {
+            app.Terminal.Out.WriteJson(JsonOutput.ListOf(grants.Select(grant => new JsonObject
+            {
+                ["id"] = grant.Identity.Id,
+                ["namespaces"] = JsonOutput.ArrayOf(grant.Namespaces.Split(',')),
+                ["expires"] = grant.Expires,
+            })));
+            return;
+        }
+
         var rows = grants.Select(grant => new[] { grant.Identity.Id, grant.Namespaces, grant.Expires });
         if (grants.Count == 0) _notes.WriteLine($"{app.Store.Name} has no credentials with an ID.");
         else new TablePrinter(app.Terminal.Out).Print([["ID", "NAMESPACES", "EXPIRES"], .. rows]);

@@ -1,11 +1,11 @@
 using System.CommandLine;
 using ControlPlane.Api.Documents;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Engines;
 using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Objects;
+using ControlPlane.Databases.Engines;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Deploy;
@@ -17,13 +17,14 @@ internal sealed class DatabaseCommand(
 {
     private readonly Argument<string> _engine = new("DATABASE") { Description = "postgres or redis" };
 
-    public Command Build() => new CommandWithExamples("db", "Work with the databases of Appfile.yaml.", """
+    public Command Build() => new CommandWithExamples("db", "Work with the databases of apps and manifests.", """
         controlplane app db shell postgres
         controlplane app db export postgres shop.dump
         controlplane app db restore postgres
         """)
     {
-        Shell(), Export(), Import(), Backup(), Restore(), Close(), Undo(), Restart(), Rebuild(), Destroy(),
+        Shell(), Export(), Import(), Backup(), Restore(), Close(), Undo(), Restart(), Rebuild(), Rotate(), Update(),
+        Upgrade(), Image(), Destroy(),
     };
 
     private Command Shell()
@@ -76,7 +77,7 @@ internal sealed class DatabaseCommand(
         var confirmation = new Confirmation(terminal);
         var time = new Option<string?>("--time")
         {
-            Description = "Instead, PostgreSQL's data at a time with a zone, such as 2030-01-31T14:05Z, or latest",
+            Description = "Instead, PostgreSQL's data at a time or an age, such as 2030-01-31T14:05Z or 10m, or latest",
             HelpName = "TIME",
         };
         var beside = new Option<bool>("--beside") { Description = "Open it as a copy, and leave PostgreSQL as it is" };
@@ -121,29 +122,33 @@ internal sealed class DatabaseCommand(
 
     private Command Undo()
     {
-        var step = new Argument<string>("STEP") { Description = "import or restore" };
+        var step = new Argument<string>("STEP") { Description = "import, restore or upgrade" };
         var discard = new Option<bool>("--discard") { Description = "Instead, delete that data to free its space" };
         var confirmation = new Confirmation(terminal);
-        var command = new Command("undo", "Swap the data with what the last import or restore has replaced.")
+        var command = new Command("undo", "Swap the data with what an import, restore or upgrade replaced.")
         {
             _engine, step, discard, confirmation.Option,
         };
         return Define(command, async (database, parsed, stop) =>
         {
             var name = parsed.GetValue(step);
-            if (name is not ("import" or "restore"))
+            if (name is not ("import" or "restore" or "upgrade"))
             {
-                throw new InputException($"\"{name}\" cannot be undone; use import or restore");
+                throw new InputException($"\"{name}\" cannot be undone; use import, restore or upgrade");
             }
 
             var import = new DatabaseImport(database, stop);
+            var maintenance = new DatabaseMaintenance(database, stop);
             if (parsed.GetValue(discard))
             {
                 await confirmation.RequireAsync(parsed, $"the data from before the last {name}", stop);
-                await (name == "import" ? import.DiscardAsync() : database.DiscardPreviousAsync(stop));
+                if (name == "import") await import.DiscardAsync();
+                else if (name == "upgrade") await maintenance.DiscardUpgradeAsync();
+                else await database.DiscardPreviousAsync(stop);
                 terminal.Out.WriteLine($"The data from before the last {name} is no longer kept");
             }
             else if (name == "import") await import.UndoAsync();
+            else if (name == "upgrade") await maintenance.UndoUpgradeAsync();
             else await database.RestoreAsync(backup: null, () => Task.CompletedTask, stop);
         });
     }
@@ -166,6 +171,31 @@ internal sealed class DatabaseCommand(
             return database.RebuildAsync(name, parsed.GetValue(discard),
                 () => confirmation.RequireAsync(parsed, $"the volume of member {name}", stop), stop);
         });
+    }
+
+    private Command Rotate() => Define(new("rotate", "Replace the passwords, and release the apps.") { _engine },
+        (database, _, stop) => new DatabaseMaintenance(database, stop).RotateAsync());
+
+    private Command Update() => Define(new("update", "Restart a database on the newest image of its tag.") { _engine },
+        (database, _, stop) => new DatabaseMaintenance(database, stop).UpdateAsync());
+
+    private Command Image() => Define(new("image", "Build the image with Patroni that replicas need.") { _engine },
+        (database, _, stop) => new DatabaseMaintenance(database, stop).BuildImageAsync());
+
+    private Command Upgrade()
+    {
+        var version = new Argument<int>("VERSION") { Description = "The new major version, such as 17" };
+        var image = new Option<string?>("--image")
+        {
+            Description = "An image with that version (default: postgres:VERSION)",
+            HelpName = "IMAGE",
+        };
+        var command = new Command("upgrade", "Stop PostgreSQL, and copy its data to a new major version.")
+        {
+            _engine, version, image,
+        };
+        return Define(command, (database, parsed, stop) =>
+            new DatabaseMaintenance(database, stop).UpgradeAsync(parsed.GetValue(version), parsed.GetValue(image)));
     }
 
     private Command Destroy()

@@ -25,8 +25,11 @@ internal sealed class DeployCommand(Terminal terminal)
     private readonly Option<string?> _command = Flag("--command", "COMMAND",
         "Shell command of the web process (default: the Procfile's, or the project's usual one)");
 
-    private readonly Option<string?> _name = Flag("--name", "NAME",
-        "Name of the app (default: as in Appfile.yaml, or the directory's)");
+    private readonly Option<string?> _name = new("--name", "--app", "-a")
+    {
+        HelpName = "NAME",
+        Description = "Name of the app (default: as in Appfile.yaml, or the directory's)",
+    };
 
     private readonly HostOption _host = new("NAME.localhost");
 
@@ -46,6 +49,8 @@ internal sealed class DeployCommand(Terminal terminal)
 
     private readonly DurationOption _timeout =
         new("--timeout", "Time limit for the build, the release process and each rollout", "5m");
+
+    private readonly Option<bool> _rebuild = new("--rebuild") { Description = "Install the packages again" };
 
     private readonly Option<bool> _dryRun = new("--dry-run") { Description = "Print the objects and change nothing" };
 
@@ -67,7 +72,7 @@ internal sealed class DeployCommand(Terminal terminal)
             """)
         {
             _directory, _from, _image, _command, _name, _host, _port, _registry, _registries, _commit, _timeout,
-            _dryRun, _output, _push,
+            _rebuild, _dryRun, _output, _push,
         };
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, stop) =>
@@ -104,6 +109,7 @@ internal sealed class DeployCommand(Terminal terminal)
             Registry = parsed.GetValue(_registry),
             Registries = parsed.GetValue(_registries),
             Timeout = _timeout.Get(parsed),
+            Rebuilds = parsed.GetValue(_rebuild),
             IsDryRun = parsed.GetValue(_dryRun),
             OutputFormat = parsed.GetValue(_output),
             Push = parsed.GetValue(_push) is { } push ? GitPush.Parse(push) : null,

@@ -11,7 +11,7 @@ internal static class InstallCommand
     private const string UnitDirectory = "/etc/systemd/system";
 
     // The agent's covers ShutdownLimits.Total, and the query whether the host shuts down.
-    private const int ServerStopSeconds = 40, AgentStopSeconds = 150;
+    private const int ServerStopSeconds = 40, AgentStopSeconds = 210;
 
     /// <param name="server">Used to validate a server's arguments.</param>
     /// <param name="agent">Used to validate an agent's arguments.</param>

@@ -13,7 +13,7 @@ internal sealed class InstalledData(string path) : IDisposable
     [
         "pods", "volumes", "images", "pinned", "network-cache", "pod-range", "name-ports", "relays-ports",
         "mount-points.json", "api-port", "servers.json", "usage-history", "kubelet", "kubelet-dir", "kubeconfig",
-        "volume-records", "mounts", "device-resources", "history", "lock", "agent-id",
+        "volume-records", "mounts", "device-resources", "history", "results", "disk-probe", "lock", "agent-id",
     ];
 
     private static readonly string[] ServerEntries =

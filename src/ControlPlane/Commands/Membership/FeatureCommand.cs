@@ -29,13 +29,13 @@ internal static class FeatureCommand
 
     /// <summary>Prints the state of each feature, and for a pending one the reason.</summary>
     /// <param name="servers">Null if the caller may not list them.</param>
-    internal static void Print(ConfigMap? switches, MemberListing? servers, Terminal terminal, bool isJson = false)
+    internal static void Print(ClusterSettings switches, MemberListing? servers, Terminal terminal, bool isJson = false)
     {
         List<(ClusterFeature Feature, string State)> rows = [];
         List<string> problems = [];
         foreach (var feature in ClusterFeature.All)
         {
-            var state = feature.IsEnabledIn(switches) ? "enabled" : "disabled";
+            var state = switches.IsEnabled(feature) ? "enabled" : "disabled";
             if (state == "enabled" && servers is not null
                 && FeatureSupport.FindProblem(servers, feature.Release) is { } problem)
             {
@@ -77,7 +77,7 @@ internal static class FeatureCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var switches = await cluster.Client.FindAsync<ConfigMap>(ClusterFeature.Key, cancellationToken);
+            var switches = await cluster.Client.GetSettingsAsync(cancellationToken);
             MemberListing? servers;
             try
             {
@@ -99,13 +99,16 @@ internal static class FeatureCommand
         var argument = new Argument<string>("NAME")
         {
             Description = $"A release ({ReleaseNames}), or one of {FeatureNames}.",
+            HelpName = "NAME",
         };
+        argument.CompletionSources.Add(_ => ClusterFeature.All.Select(feature => feature.Name));
+        argument.CompletionSources.Add(_ => ReleaseSwitch.All.Select(one => one.Release.Name));
         var dryRun = new Option<bool>("--dry-run") { Description = "Print what to check, and change nothing" };
         var command = new CommandWithExamples("enable",
             "Turn a feature, or the features of a release, on for the whole cluster. A release leaves out its version "
             + "level and the features that you have disabled.", """
-            controlplane feature enable 0.5 --dry-run
-            controlplane feature enable 0.5
+            controlplane feature enable 0.6 --dry-run
+            controlplane feature enable 0.6
             controlplane feature enable ingress
             """)
         {
@@ -141,7 +144,8 @@ internal static class FeatureCommand
     // Needs no check of the servers: an opt-out is most useful before the upgrade.
     private static Command Disable(Terminal terminal)
     {
-        var argument = new Argument<string>("NAME") { Description = $"One of {FeatureNames}." };
+        var argument = new Argument<string>("NAME") { Description = $"One of {FeatureNames}.", HelpName = "NAME" };
+        argument.CompletionSources.Add(_ => ClusterFeature.All.Select(feature => feature.Name));
         var command = new CommandWithExamples("disable",
             "Turn a feature off for the whole cluster. Enabling its release then leaves it off.",
             "controlplane feature disable ingress")
@@ -156,7 +160,7 @@ internal static class FeatureCommand
                 ?? throw new InputException($"unknown feature \"{name}\"; use one of {FeatureNames}");
             using var cluster = options.Connect(parsed, terminal);
             var switches = await SetAsync(cluster.Client, name, "false", cancellationToken);
-            terminal.Out.WriteLine(feature.IsEnabledIn(switches)
+            terminal.Out.WriteLine(switches.IsEnabled(feature)
                 ? $"feature {name} stays enabled until you also disable the higher version levels, which include it"
                 : $"feature {name} disabled");
             return ExitCode.Success;
@@ -194,7 +198,7 @@ internal static class FeatureCommand
             await MemberApi.SendAsync(cluster, terminal, HttpMethod.Get, "members", null, cancellationToken));
 
     /// <summary>Sets one switch, and returns all of them.</summary>
-    private static async Task<ConfigMap> SetAsync(
+    private static async Task<ClusterSettings> SetAsync(
         IResourceClient client, string name, string value, CancellationToken cancellationToken)
     {
         var document = new JsonObject
@@ -209,6 +213,6 @@ internal static class FeatureCommand
         var query = new WriteQuery($"feature-{name}") { Force = true };
         var stored = await client.PatchAsync(
             ClusterFeature.Key, null, PatchKind.Apply, JsonBytes.Of(document), query, cancellationToken);
-        return stored.As<ConfigMap>();
+        return ClusterSettings.Of(stored.As<ConfigMap>());
     }
 }

@@ -48,7 +48,8 @@ internal static class NotifyCommand
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, stop) =>
         {
-            var text = parsed.GetValue(url) == "-" ? await terminal.In.ReadLineAsync(stop) : parsed.GetValue(url);
+            var text = parsed.GetValue(url);
+            if (text == "-") text = await BoundedInput.ReadLineAsync(terminal.In, stop);
             var document = SecretOf(text?.Trim() ?? "", parsed.GetValue(name) ?? "", parsed.GetValue(dashboard));
             using var cluster = options.Connect(parsed, terminal);
             var query = new WriteQuery(NotificationTarget.Key.Name) { Force = true };
@@ -71,6 +72,7 @@ internal static class NotifyCommand
         var command = new CommandWithExamples("status",
             "Show the webhook's host and the open problems with their IDs. Exits with 1 if posting fails.",
             "controlplane notify status");
+        var json = JsonOutput.AddTo(command);
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, stop) =>
         {
@@ -78,14 +80,27 @@ internal static class NotifyCommand
             var secret = await cluster.Client.FindAsync<Secret>(NotificationTarget.Key, stop);
             if (NotificationTarget.Of(secret) is not { } target)
             {
-                terminal.Out.WriteLine("notifications are off; turn them on with: controlplane notify set URL");
+                if (json.IsWanted(parsed)) terminal.Out.WriteJson(ToJson(null, null, []));
+                else terminal.Out.WriteLine("notifications are off; turn them on with: controlplane notify set URL");
                 return ExitCode.Success;
             }
 
             var status = RequirePosted(await FindStatusAsync(cluster.Client, target, stop));
             var postedAt = status.GetValueOrDefault(NotificationStatus.PostedKey);
-            terminal.Out.WriteLine($"notifications go to {target.Url.Authority}; the last was posted at {postedAt}");
             var silences = new Silences(SilenceCommands.SilencesIn(status));
+            if (json.IsWanted(parsed))
+            {
+                var problems = NotificationStatus.OpenIn(status).Select(open => new JsonObject
+                {
+                    ["id"] = open.Id,
+                    ["summary"] = open.Summary,
+                    ["silenced"] = silences.Cover(open.Id, open.Severity),
+                });
+                terminal.Out.WriteJson(ToJson(target.Url.Authority, postedAt, problems));
+                return ExitCode.Success;
+            }
+
+            terminal.Out.WriteLine($"notifications go to {target.Url.Authority}; the last was posted at {postedAt}");
             foreach (var open in NotificationStatus.OpenIn(status))
             {
                 var remark = silences.Cover(open.Id, open.Severity) ? ", silenced" : "";
@@ -96,6 +111,14 @@ internal static class NotifyCommand
         });
         return command;
     }
+
+    private static JsonObject ToJson(string? host, string? postedAt, IEnumerable<JsonObject> problems) => new()
+    {
+        ["enabled"] = host is not null,
+        ["host"] = host,
+        ["lastPosted"] = postedAt,
+        ["items"] = new JsonArray([.. problems]),
+    };
 
     private static Command Off(Terminal terminal)
     {

@@ -31,21 +31,21 @@ internal sealed class ReleaseSwitch(ProductRelease release, IReadOnlyList<Cluste
         var before = await client.RetryOnConflictAsync(ClusterFeature.Key, async stored =>
         {
             if (!isDryRun) await WriteAsync(client, stored, cancellationToken);
-            return stored?.As<ConfigMap>();
+            return ClusterSettings.Of(stored?.As<ConfigMap>());
         }, cancellationToken);
         PrintFeatures(before, isDryRun, output);
         PrintNextSteps(before, output);
     }
 
     // An upgrade adds no keys, so a key that is not "true" is an administrator's opt-out.
-    private IEnumerable<ClusterFeature> UnsetIn(ConfigMap? switches) =>
-        features.Where(feature => switches?.Data?.ContainsKey(feature.Name) != true);
+    private IEnumerable<ClusterFeature> UnsetIn(ClusterSettings switches) =>
+        features.Where(feature => !switches.IsSet(feature));
 
     private async Task WriteAsync(IResourceClient client, ResourceObject? stored, CancellationToken cancellationToken)
     {
         var switches = stored?.As<ConfigMap>();
         var data = new JsonObject();
-        foreach (var feature in UnsetIn(switches)) data[feature.Name] = "true";
+        foreach (var feature in UnsetIn(ClusterSettings.Of(switches))) data[feature.Name] = "true";
         if (data.Count == 0) return;
 
         var key = ClusterFeature.Key;
@@ -69,7 +69,7 @@ internal sealed class ReleaseSwitch(ProductRelease release, IReadOnlyList<Cluste
         await client.MergePatchAsync(key, document, cancellationToken);
     }
 
-    private void PrintFeatures(ConfigMap? before, bool isDryRun, TerminalWriter output)
+    private void PrintFeatures(ClusterSettings before, bool isDryRun, TerminalWriter output)
     {
         var unset = UnsetIn(before).ToList();
         if (unset.Count > 0) output.WriteLine($"check: all agents run {release.Name} or later (kubectl get nodes)");
@@ -79,7 +79,7 @@ internal sealed class ReleaseSwitch(ProductRelease release, IReadOnlyList<Cluste
             {
                 PrintEnabled(feature, isDryRun, output);
             }
-            else if (feature.IsEnabledIn(before))
+            else if (before.IsEnabled(feature))
             {
                 output.WriteLine($"feature {feature.Name} is already enabled");
             }
@@ -98,7 +98,7 @@ internal sealed class ReleaseSwitch(ProductRelease release, IReadOnlyList<Cluste
         output.WriteLine($"  check: {feature.Check}");
     }
 
-    private void PrintNextSteps(ConfigMap? switches, TerminalWriter output)
+    private void PrintNextSteps(ClusterSettings switches, TerminalWriter output)
     {
         foreach (var earlier in All.TakeWhile(other => other != this).Where(other => other.UnsetIn(switches).Any()))
         {
@@ -108,7 +108,7 @@ internal sealed class ReleaseSwitch(ProductRelease release, IReadOnlyList<Cluste
         }
 
         var level = ClusterFeature.All.FirstOrDefault(feature => feature.IsVersionLevel && feature.Release == release);
-        if (level is null || level.IsEnabledIn(switches)) return;
+        if (level is null || switches.IsEnabled(level)) return;
         output.WriteLine("the version floor is unchanged; once you no longer need to roll back, run: "
             + $"controlplane feature enable {level.Name}");
     }

@@ -12,13 +12,7 @@ internal static class ApplyCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var files = FilesOption();
-        var plain = new Argument<string[]>("files")
-        {
-            Description = "Files or directories, as with -f",
-            HelpName = "FILE|DIR",
-            Arity = ArgumentArity.ZeroOrMore,
-        };
+        var files = new ManifestOptions();
         var dryRun = new Option<bool>("--dry-run")
         {
             Description = "Validate on the server without persisting anything",
@@ -27,10 +21,12 @@ internal static class ApplyCommand
         {
             Description = "Stream the progress of the applied objects until every Job has completed or failed",
         };
-        var serverSide = new Option<bool>("--server-side")
+        var wait = new Option<bool>("--wait")
         {
-            Description = "Merge on the server, which tracks the owner of each field and reports conflicts",
+            Description = "Wait until the applied objects are ready, or exit with 1 and the cause",
         };
+        var timeout = new DurationOption("--timeout", "Time limit for --wait; 0s is none (default: 5m)");
+        var serverSide = ServerSideOption();
         var force = new Option<bool>("--force-conflicts")
         {
             Description = "With --server-side, take over fields that other managers own",
@@ -41,46 +37,55 @@ internal static class ApplyCommand
             controlplane apply pi.yaml                    # one file
             controlplane apply -f manifests/              # every .yaml, .yml and .json in a directory
             controlplane apply -f pi.yaml --follow        # and watch the job run
+            controlplane apply -f web.yaml --wait         # until it is ready
             controlplane apply -f pi.yaml --server-side   # fail if another manager owns a changed field
             cat pi.yaml | controlplane apply -n demo -f -
             """)
         {
-            plain, files, dryRun, follow, serverSide, force, manager,
+            files.Plain, files.Named, files.Recursive, dryRun, follow, wait, timeout, serverSide, force, manager,
         };
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            // Read the files first, so that their errors are reported even without a server.
-            string[] paths = [.. parsed.GetValue(files)!, .. parsed.GetValue(plain)!];
-            if (paths.Length == 0)
-            {
-                throw new InputException("nothing to apply: specify a file, a directory, or - for standard input");
-            }
-
             var mode = new ApplyMode(parsed.GetValue(serverSide), parsed.GetValue(force), parsed.GetValue(manager));
             if (mode is { ForceConflicts: true, IsServerSide: false })
             {
                 throw new InputException("--force-conflicts applies only to server-side apply: add --server-side");
             }
 
-            var manifests = await Manifests.ReadAsync(paths, terminal.In, cancellationToken);
+            var waitTime = WaitTimeOf(parsed.GetValue(wait), parsed.GetValue(follow), timeout.Find(parsed));
+
+            // Read the files first, so that their errors are reported even without a server.
+            var manifests = await files.ReadAsync(parsed, terminal, cancellationToken);
             using var cluster = options.Connect(parsed, terminal);
             var (applied, failures) =
                 await RunAsync(cluster, manifests, parsed.GetValue(dryRun), terminal, cancellationToken, mode);
             if (failures > 0) return ExitCode.Failed;
-            if (!parsed.GetValue(follow) || parsed.GetValue(dryRun)) return ExitCode.Success;
-            return await JobFollower.RunAsync(cluster.Client,
-                cluster.Logs, applied.Select(one => one.Object), terminal, untilComplete: true, cancellationToken);
+            if (parsed.GetValue(dryRun)) return ExitCode.Success;
+            var objects = applied.Select(one => one.Object);
+            if (waitTime is { } limit)
+            {
+                return await ApplyWaiter.RunAsync(cluster, terminal, objects, limit, cancellationToken);
+            }
+
+            if (!parsed.GetValue(follow)) return ExitCode.Success;
+            return await JobFollower.RunAsync(
+                cluster.Client, cluster.Logs, objects, terminal, untilComplete: true, cancellationToken);
         });
         return command;
     }
 
-    private static Option<string[]> FilesOption() => new("--filename", "-f")
+    // Returns null without --wait.
+    private static TimeSpan? WaitTimeOf(bool waits, bool follows, TimeSpan? timeout)
     {
-        Description = "File, directory, or - for standard input; can be repeated",
-        HelpName = "FILE|DIR|-",
-        AllowMultipleArgumentsPerToken = false,
-        DefaultValueFactory = _ => [],
+        if (waits && follows) throw new InputException("--wait also waits for Jobs, without their logs: drop --follow");
+        if (!waits) return timeout is null ? null : throw new InputException("--timeout requires --wait");
+        return timeout == TimeSpan.Zero ? Timeout.InfiniteTimeSpan : timeout ?? TimeSpan.FromMinutes(5);
+    }
+
+    private static Option<bool> ServerSideOption() => new("--server-side")
+    {
+        Description = "Merge on the server, which tracks the owner of each field and reports conflicts",
     };
 
     private static Option<string?> FieldManagerOption() => new("--field-manager")

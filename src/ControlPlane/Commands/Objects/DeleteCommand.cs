@@ -19,7 +19,7 @@ internal static class DeleteCommand
 
     public static Command Create(Terminal terminal)
     {
-        var what = new Argument<string[]>("what")
+        var what = new ObjectArgument<string[]>("what")
         {
             Description = "RESOURCE NAME..., RESOURCE/NAME..., or nothing with -f or -l",
             HelpName = "RES NAME",
@@ -30,11 +30,7 @@ internal static class DeleteCommand
             Description = "Delete the objects defined in these files",
             HelpName = "FILE|DIR|-",
         };
-        var labels = new Option<string?>("--selector", "-l")
-        {
-            Description = "Delete all objects of RESOURCE that match this label selector",
-            HelpName = "LABELS",
-        };
+        var labels = SelectorOption();
         var all = new Option<bool>("--all") { Description = "Delete all objects of RESOURCE in the namespace" };
         var cascade = CascadeOption();
         var grace = GraceOption();
@@ -44,6 +40,8 @@ internal static class DeleteCommand
             DefaultValueFactory = _ => true,
         };
         var ignore = new Option<bool>("--ignore-not-found") { Description = "Treat missing objects as deleted" };
+        var dryRun = new Option<bool>("--dry-run") { Description = "Check on the server, and delete nothing" };
+        var recursive = ManifestOptions.RecursiveOption();
         var confirmation = new Confirmation(terminal);
         var command = new CommandWithExamples("delete", "Delete objects.", """
             controlplane delete job/pi
@@ -51,7 +49,7 @@ internal static class DeleteCommand
             controlplane delete -f pi.yaml --wait=false
             """)
         {
-            what, files, labels, all, cascade, grace, wait, ignore, confirmation.Option,
+            what, files, recursive, labels, all, cascade, grace, wait, ignore, dryRun, confirmation.Option,
         };
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
@@ -70,9 +68,14 @@ internal static class DeleteCommand
 
             using var cluster = options.Connect(parsed, terminal);
             var targets = paths.Length > 0
-                ? await OfFiles(cluster, paths, terminal, cancellationToken)
+                ? await OfFiles(cluster, paths, parsed.GetValue(recursive), terminal, cancellationToken)
                 : await OfArguments(
                     cluster, arguments, parsed.GetValue(labels), parsed.GetValue(all), terminal, cancellationToken);
+            if (parsed.GetValue(dryRun))
+            {
+                return await DryRunAsync(cluster, targets, parsed.GetValue(ignore), terminal, cancellationToken);
+            }
+
             if (LossOf(targets) is { } loss) await confirmation.RequireAsync(parsed, loss, cancellationToken);
             var query = new DeleteQuery(
                 Enum.Parse<DeletePropagation>(parsed.GetValue(cascade)!, ignoreCase: true), parsed.GetValue(grace));
@@ -107,6 +110,37 @@ internal static class DeleteCommand
         };
         cascade.AcceptOnlyFromAmong("background", "foreground", "orphan");
         return cascade;
+    }
+
+    private static Option<string?> SelectorOption() => new("--selector", "-l")
+    {
+        Description = "Delete all objects of RESOURCE that match this label selector",
+        HelpName = "LABELS",
+    };
+
+    private static async Task<int> DryRunAsync(Cluster cluster, IReadOnlyList<ResourceKey> targets,
+        bool ignoresAbsent, Terminal terminal, CancellationToken cancellationToken)
+    {
+        var exitCode = ExitCode.Success;
+        foreach (var key in targets)
+        {
+            try
+            {
+                // Nothing that a user typed may turn the query into a fragment.
+                var collection = key.Resource.Path(key.Namespace is { } name ? Uri.EscapeDataString(name) : null);
+                var path = $"{collection}/{Uri.EscapeDataString(key.Name)}?dryRun=All";
+                await cluster.Connection.FetchAsync(HttpMethod.Delete, path, cancellationToken: cancellationToken);
+                terminal.Out.WriteLine($"{ObjectLabel.Quoted(key.Resource, key.Name)} deleted (server dry run)");
+            }
+            catch (ApiException rejection)
+            {
+                if (rejection.IsNotFound && ignoresAbsent) continue;
+                terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
+                exitCode = ExitCode.Failed;
+            }
+        }
+
+        return exitCode;
     }
 
     private static async Task<int> RunAsync(Cluster cluster, IReadOnlyList<ResourceKey> targets,
@@ -157,16 +191,21 @@ internal static class DeleteCommand
     {
         while (true)
         {
-            var list = await cluster.Client.ListAsync(
-                key.Resource, new(key.Namespace, null, FieldSelector.ForName(key.Name)), cancellationToken);
-            if (list.Items.All(item => uid.Length > 0 && item.Uid != uid)) return true;
             try
             {
+                var list = await cluster.Client.ListAsync(
+                    key.Resource, new(key.Namespace, null, FieldSelector.ForName(key.Name)), cancellationToken);
+                if (list.Items.All(item => uid.Length > 0 && item.Uid != uid)) return true;
                 await foreach (var step in cluster.Client.WatchAsync(key.Resource,
                     new(key.Namespace, null, FieldSelector.ForName(key.Name)), list.Revision, cancellationToken))
                 {
                     if (step.Type == WatchEventType.Deleted) return true;
                 }
+            }
+            catch (ApiException unserved) when (unserved.IsNotFound)
+            {
+                // Its definition has been deleted too.
+                return true;
             }
             catch (ApiException expired) when (expired.Status.Code == 410)
             {
@@ -177,14 +216,14 @@ internal static class DeleteCommand
     }
 
     private static async Task<IReadOnlyList<ResourceKey>> OfFiles(
-        Cluster cluster, string[] paths, Terminal terminal, CancellationToken cancellationToken)
+        Cluster cluster, string[] paths, bool isRecursive, Terminal terminal, CancellationToken cancellationToken)
     {
         var applier = new Applier(cluster.Client, cluster.Discovery.ServedAsync, cluster.Namespace)
         {
             IsNamespaceFixed = cluster.HasExplicitNamespace,
         };
         var targets = new List<ResourceKey>();
-        foreach (var manifest in await Manifests.ReadAsync(paths, terminal.In, cancellationToken))
+        foreach (var manifest in await Manifests.ReadAsync(paths, terminal.In, cancellationToken, isRecursive))
         {
             if (manifest.Name.Length == 0)
             {
@@ -196,7 +235,8 @@ internal static class DeleteCommand
             targets.Add(new(resource, applier.NamespaceFor(manifest, resource), manifest.Name));
         }
 
-        return targets;
+        // A definition takes its objects' route with it, and a namespace its objects.
+        return [.. targets.OrderBy(key => key.Resource.Kind.Kind is "CustomResourceDefinition" or "Namespace")];
     }
 
     private static async Task<IReadOnlyList<ResourceKey>> OfArguments(Cluster cluster,

@@ -14,19 +14,15 @@ internal static class DescribeCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var what = new Argument<string[]>("what")
+        var what = new ObjectArgument<string[]>("what")
         {
             Description = "RESOURCE [NAME...] or RESOURCE/NAME...",
             HelpName = "RES [NAME]",
             Arity = ArgumentArity.OneOrMore,
         };
-        var labels = new Option<string?>("--selector", "-l")
-        {
-            Description = "Filter by label selector",
-            HelpName = "LABELS",
-        };
+        var labels = SelectorOption();
         var command = new CommandWithExamples(
-            "describe", "Show the spec, status and events of objects.", """
+            "describe", "Show the spec, status, events and problems of objects.", """
             controlplane describe job/pi
             controlplane describe nodes
             controlplane describe pods -l job-name=pi
@@ -39,6 +35,7 @@ internal static class DescribeCommand
         {
             using var cluster = options.Connect(parsed, terminal);
             var isFirst = true;
+            var readsProblems = true;
             var failures = 0;
             foreach (var (resource, names) in await ResourceArguments.ParseAsync(
                 parsed.GetValue(what)!, cluster, cancellationToken))
@@ -68,6 +65,8 @@ internal static class DescribeCommand
                     var state = await StateOf(cluster, item, cancellationToken);
                     var events = await EventsOf(cluster, item, cancellationToken);
                     Description.Print(terminal.Out, item.ToDocument(), state, events, DateTimeOffset.UtcNow);
+                    readsProblems = readsProblems
+                        && await TryPrintProblemsAsync(cluster, item, terminal, cancellationToken);
                 }
             }
 
@@ -79,6 +78,21 @@ internal static class DescribeCommand
             return failures > 0 ? ExitCode.Failed : ExitCode.Success;
         });
         return command;
+    }
+
+    private static Option<string?> SelectorOption() => new("--selector", "-l")
+    {
+        Description = "Filter by label selector",
+        HelpName = "LABELS",
+    };
+
+    private static async Task<bool> TryPrintProblemsAsync(
+        Cluster cluster, ResourceObject item, Terminal terminal, CancellationToken cancellationToken)
+    {
+        if (await ProblemOutput.FindAsync(cluster, item.Key, cancellationToken) is not { } problems) return false;
+        if (problems.Count > 0) terminal.Out.WriteLine("Problems:");
+        foreach (var problem in problems) ProblemOutput.Print(terminal.Out, problem, indent: "  ");
+        return true;
     }
 
     // Returns the lines of a short status summary for the top of the output.

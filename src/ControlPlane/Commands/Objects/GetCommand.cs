@@ -28,7 +28,7 @@ internal static class GetCommand
 
     public static Command Create(Terminal terminal)
     {
-        var what = new Argument<string[]>("what")
+        var what = new ObjectArgument<string[]>("what")
         {
             Description = "RESOURCE [NAME...], RESOURCE/NAME... or RESOURCE,RESOURCE; \"all\" for common kinds",
             HelpName = "RES [NAME]",

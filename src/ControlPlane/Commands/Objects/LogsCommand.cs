@@ -18,12 +18,12 @@ namespace ControlPlane.Commands.Objects;
 /// <summary><c>controlplane logs</c>.</summary>
 internal static class LogsCommand
 {
-    // With -f, the time to wait for the pod of a newly created Job to start.
+    // With -f, the time to wait for a container to start on its node.
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
     public static Command Create(Terminal terminal)
     {
-        var what = new Argument<string>("what")
+        var what = new ObjectArgument<string>("what", "pods")
         {
             Description = "A pod, or a workload such as job/NAME or workflowrun/NAME for its newest or failed pod",
             HelpName = "POD | RES/NAME",
@@ -51,7 +51,7 @@ internal static class LogsCommand
         };
         var history = new HistoryOptions(command);
         var options = ClusterOptions.AddTo(command);
-        command.SetAction(async (parsed, cancellationToken) =>
+        command.SetAction(async (parsed, stop) =>
         {
             if (parsed.GetValue(tail) is < 0 and not -1)
             {
@@ -64,8 +64,9 @@ internal static class LogsCommand
                 Container = parsed.GetValue(container),
                 Tail = parsed.GetValue(tail) is >= 0 and var lines ? lines : null,
             };
+            var format = history.FormatOf(parsed);
             var query = new LogQuery(search.Container, parsed.GetValue(follow), parsed.GetValue(previous),
-                history.HasTimestamps(parsed), search.Tail, now - search.Since);
+                format.HasTimestamps || format.IsJson, search.Tail, now - search.Since);
             var merges = parsed.GetValue(all) || search.Until is not null || search.Grep is not null;
             if (merges && query.Previous)
             {
@@ -74,23 +75,34 @@ internal static class LogsCommand
 
             using var cluster = options.Connect(parsed, terminal);
             var name = parsed.GetValue(what)!;
-            if (merges) await PrintHistoryAsync(terminal, cluster, name, search, query, cancellationToken);
-            else await PrintContainerAsync(terminal, cluster, name, query, cancellationToken);
+            if (merges) await PrintHistoryAsync(terminal, cluster, name, search, query.Follow, format, stop);
+            else await PrintContainerAsync(terminal, cluster, name, query, format, stop);
             return ExitCode.Success;
         });
         return command;
     }
 
-    private static async Task PrintContainerAsync(
-        Terminal terminal, Cluster cluster, string what, LogQuery query, CancellationToken cancellationToken)
+    private static async Task PrintContainerAsync(Terminal terminal, Cluster cluster, string what, LogQuery query,
+        LogFormat format, CancellationToken cancellationToken)
     {
         try
         {
+            if (query.Follow) await WaitForJobAsync(terminal, cluster, what, cancellationToken);
             var (pod, failed) = await PodOf(cluster, what, cancellationToken);
             query = query with { Container = query.Container ?? failed };
             await using var log = await ProgressIndicator.ShowAsync(
                 terminal, $"opening the log of {pod}", OpenAsync(cluster, pod, query, cancellationToken));
-            await terminal.CopyLogAsync(log, cancellationToken);
+            if (!format.IsJson)
+            {
+                await terminal.CopyLogAsync(log, cancellationToken);
+                return;
+            }
+
+            using var lines = new StreamReader(log);
+            while (await lines.ReadLineAsync(cancellationToken) is { } line)
+            {
+                terminal.Out.WriteJsonLine(LogFormat.ToJson(LogFormat.ParsePodLine(line, pod, query.Container)));
+            }
         }
         catch (ApiException gone) when (gone.Status.Code == 404)
         {
@@ -100,17 +112,17 @@ internal static class LogsCommand
     }
 
     private static async Task PrintHistoryAsync(Terminal terminal, Cluster cluster, string what, HistoryQuery search,
-        LogQuery query, CancellationToken cancellationToken)
+        bool follows, LogFormat format, CancellationToken cancellationToken)
     {
         var parts = what.Split('/', 2);
         var resource = parts is [var type, _] ? await cluster.ResourceAsync(type, cancellationToken) : Pod.Resource;
         var key = new ResourceKey(resource, cluster.Namespace, parts[^1]);
         search = search with { Namespace = cluster.Namespace, Owner = $"{resource.Kind.Kind}/{key.Name}" };
         var client = new LogHistoryClient(cluster.Connection);
-        var printer = new HistoryPrinter(terminal, ReadAsync, query.Timestamps) { OnEmpty = RequireKnownAsync };
+        var printer = new HistoryPrinter(terminal, ReadAsync, format) { OnEmpty = RequireKnownAsync };
         try
         {
-            await printer.PrintAsync(search, query.Follow, cancellationToken);
+            await printer.PrintAsync(search, follows, cancellationToken);
         }
         catch (ApiException old) when (old.Message.Contains("404 page not found", StringComparison.Ordinal))
         {
@@ -118,7 +130,8 @@ internal static class LogsCommand
         }
 
         IAsyncEnumerable<HistoryLine> ReadAsync(HistoryQuery wanted, CancellationToken stop) =>
-            wanted.Tail is null ? client.ReadAsync(wanted, stop) : client.ReadAsync(wanted, stop).Reverse();
+            wanted.Tail is null ? client.ReadAsync(wanted, stop)
+                : client.ReadAsync(wanted, stop).WithinBudget(HistoryTail.CommandBytesMax).Reverse();
 
         // A name without a log and without an object is probably misspelled.
         async Task RequireKnownAsync()
@@ -128,6 +141,22 @@ internal static class LogsCommand
             {
                 await cluster.Client.GetAsync(key, cancellationToken);
             }
+        }
+    }
+
+    // A Job can wait in its queue for hours.
+    private static async Task WaitForJobAsync(Terminal terminal, Cluster cluster, string what, CancellationToken stop)
+    {
+        if (what.Split('/') is not [var type, { Length: > 0 } name]) return;
+        if ((await cluster.ResourceAsync(type, stop)).Kind != Job.Resource.Kind || await HasStartedAsync()) return;
+        terminal.Error.WriteLine($"Waiting for {what} to start; see why with: controlplane describe {what}");
+        var interval = TimeSpan.FromSeconds(1);
+        await Poll.UntilAsync(HasStartedAsync, interval, Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
+
+        async Task<bool> HasStartedAsync()
+        {
+            var job = await cluster.Client.GetAsync(new(Job.Resource, cluster.Namespace, name), stop);
+            return job.As<Job>().IsFinished || (await PodsOf(cluster, job, stop)).Any(pod => pod.As<Pod>().IsBound);
         }
     }
 
@@ -155,6 +184,7 @@ internal static class LogsCommand
         }
 
         return (pods.OrderByDescending(pod => pod.As<Pod>().Status.Phase == PodPhase.Running)
+            .ThenByDescending(pod => pod.As<Pod>().IsBound)
             .ThenByDescending(pod => pod.As<Pod>().Metadata.CreationTimestamp).First().Name, null);
     }
 

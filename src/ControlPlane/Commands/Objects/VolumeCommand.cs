@@ -132,7 +132,11 @@ internal static class VolumeCommand
     private static Command WithAction(Command command, Terminal terminal, Func<ResourceDescriptor> kind,
         Complete complete, Confirmation? confirmation = null)
     {
-        var claim = new Argument<string>("claim") { Description = "A PersistentVolumeClaim", HelpName = "CLAIM" };
+        var claim = new ObjectArgument<string>("claim", "persistentvolumeclaims")
+        {
+            Description = "A PersistentVolumeClaim",
+            HelpName = "CLAIM",
+        };
         var name = Text("--name", "NAME", "The operation's name (default: the claim's, with a random suffix)");
         command.Add(claim);
         command.Add(name);

@@ -11,7 +11,7 @@ internal static class WatchCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var what = new Argument<string[]>("what")
+        var what = new ObjectArgument<string[]>("what")
         {
             Description = "RESOURCE, RESOURCE NAME or RESOURCE/NAME",
             HelpName = "RES [NAME]",

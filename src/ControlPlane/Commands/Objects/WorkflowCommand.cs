@@ -27,7 +27,11 @@ internal static class WorkflowCommand
 
     private static Command CreateRun(Terminal terminal)
     {
-        var workflow = new Argument<string>("workflow") { Description = "The Workflow's name", HelpName = "WORKFLOW" };
+        var workflow = new ObjectArgument<string>("workflow", "workflows")
+        {
+            Description = "The Workflow's name",
+            HelpName = "WORKFLOW",
+        };
         var name = new Option<string?>("--name")
         {
             Description = "The run's name (default: the Workflow's, with a random suffix)",
@@ -55,7 +59,11 @@ internal static class WorkflowCommand
 
     private static Command CreateRetry(Terminal terminal)
     {
-        var name = new Argument<string>("run") { Description = "The name of a failed WorkflowRun", HelpName = "RUN" };
+        var name = new ObjectArgument<string>("run", "workflowruns")
+        {
+            Description = "The name of a failed WorkflowRun",
+            HelpName = "RUN",
+        };
         var command = new CommandWithExamples("retry", "Repeat the failed steps and items, and all later steps.", """
             controlplane get workflowruns
             controlplane workflow retry nightly-1767232800 --follow
@@ -81,7 +89,11 @@ internal static class WorkflowCommand
 
     private static Command CreateStop(Terminal terminal)
     {
-        var name = new Argument<string>("run") { Description = "The name of a WorkflowRun", HelpName = "RUN" };
+        var name = new ObjectArgument<string>("run", "workflowruns")
+        {
+            Description = "The name of a WorkflowRun",
+            HelpName = "RUN",
+        };
         var command = new CommandWithExamples("stop", "Stop a run, and keep its results and logs.", """
             controlplane workflow stop nightly-1767232800
             controlplane workflow retry nightly-1767232800    # resumes it
@@ -107,7 +119,11 @@ internal static class WorkflowCommand
 
     private static Command CreateBackfill(Terminal terminal)
     {
-        var name = new Argument<string>("workflow") { Description = "The Workflow's name", HelpName = "WORKFLOW" };
+        var name = new ObjectArgument<string>("workflow", "workflows")
+        {
+            Description = "The Workflow's name",
+            HelpName = "WORKFLOW",
+        };
         var from = Bound("--from", "first");
         var to = Bound("--to", "last");
         var parameters = ParameterOption();

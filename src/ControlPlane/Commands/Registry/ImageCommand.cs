@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Cli;
+using ControlPlane.Hosting;
 using ControlPlane.Images;
 using ControlPlane.Platform;
 
@@ -11,8 +12,8 @@ namespace ControlPlane.Commands.Registry;
 /// <summary><c>controlplane image</c>: manages the images in a local agent's data directory.</summary>
 internal static class ImageCommand
 {
-    private static readonly string[] DefaultDirectories = [".controlplane-agent",
-        Path.Combine(".controlplane", "agent")];
+    private static string[] DefaultDirectories =>
+        [".controlplane-agent", $"{DevDirectory.ChooseDefault()}/agent", $"{DevDirectory.DefaultName}/agent"];
 
     public static Command Create(Terminal terminal)
     {

@@ -13,7 +13,7 @@ internal static class ExplainPendingCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var names = new Argument<string[]>("pod")
+        var names = new ObjectArgument<string[]>("pod", "pods")
         {
             Description = "Pods to explain (default: all)",
             HelpName = "POD",

@@ -10,12 +10,7 @@ internal static class PlanCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var files = new Option<string[]>("--filename", "-f")
-        {
-            Description = "Manifest file or directory, or - for standard input",
-            HelpName = "FILE|DIR",
-            Required = true,
-        };
+        var files = new ManifestOptions();
         var output = new OutputOption();
         var command = new CommandWithExamples("plan",
             "Preview a manifest: where its pods would run, what they would preempt, and which would stay pending.", """
@@ -23,12 +18,12 @@ internal static class PlanCommand
             controlplane plan -f manifests/ -o json
             """)
         {
-            files, output,
+            files.Plain, files.Named, files.Recursive, output,
         };
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            var manifests = await Manifests.ReadAsync(parsed.GetValue(files)!, terminal.In, cancellationToken);
+            var manifests = await files.ReadAsync(parsed, terminal, cancellationToken);
             using var cluster = options.Connect(parsed, terminal);
             var plans = await ProgressIndicator.ShowAsync(
                 terminal, "running the scheduler", PlanAsync(cluster, manifests, cancellationToken));

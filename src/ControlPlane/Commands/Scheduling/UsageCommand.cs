@@ -15,9 +15,12 @@ internal static class UsageCommand
     private const string WhyNone = "Usage is stored every five minutes, for pods with requests. An upgraded cluster "
         + "needs `controlplane feature enable version-level-6`.";
 
+    private const string WhyNoUsers = "The Jobs of users other than administrators are stored every five minutes. An "
+        + "upgraded cluster needs the features usage-by-user and version-level-7.";
+
     public static Command Create(Terminal terminal)
     {
-        var names = new Argument<string[]>("QUEUE")
+        var names = new ObjectArgument<string[]>("QUEUE", "queues")
         {
             Description = "Queues to show (default: all).",
             Arity = ArgumentArity.ZeroOrMore,
@@ -27,14 +30,17 @@ internal static class UsageCommand
             Description = $"In UTC: {UsagePeriod.Syntax}. By default, this month",
             HelpName = "PERIOD",
         };
+        var byOption = new Option<string?>("--by") { Description = "One row for each queue (default), or each user" };
+        byOption.AcceptOnlyFromAmong("queue", "user");
         var command = new CommandWithExamples("usage",
             "Show the CPU-, memory- and GPU-hours of each queue. They count requests, and include child queues.", """
             controlplane usage
             controlplane usage research --period yesterday
+            controlplane usage research --by user
             controlplane usage --period 2026-01..2026-03 -o json
             """)
         {
-            names, periodOption,
+            names, periodOption, byOption,
         };
         var json = JsonOutput.AddTo(command);
         var options = ClusterOptions.AddTo(command);
@@ -45,8 +51,11 @@ internal static class UsageCommand
                 ?? throw new InputException($"--period: \"{text}\" is not a period; use {UsagePeriod.Syntax}");
             using var cluster = options.Connect(parsed, terminal);
             var usages = await ReadAsync(cluster.Client, parsed.GetValue(names) ?? [], cancellationToken);
-            var rows = usages.ConvertAll(period.HoursOf);
-            if (rows.Count == 0) terminal.Error.WriteLine($"No usage found. {WhyNone}");
+            var isByUser = parsed.GetValue(byOption) == "user";
+            var rows = isByUser
+                ? usages.SelectMany(period.HoursByUserOf).Select(one => new Row(one.Hours, one.User)).ToList()
+                : usages.ConvertAll(usage => new Row(period.HoursOf(usage), null));
+            if (rows.Count == 0) terminal.Error.WriteLine($"No usage found. {(isByUser ? WhyNoUsers : WhyNone)}");
             if (json.IsWanted(parsed)) terminal.Out.WriteJson(JsonOf(period, rows));
             else if (rows.Count > 0) Print(terminal, period, rows);
             return ExitCode.Success;
@@ -84,19 +93,25 @@ internal static class UsageCommand
         }
     }
 
-    private static void Print(Terminal terminal, UsagePeriod period, List<UsageHours> usages)
+    private static void Print(Terminal terminal, UsagePeriod period, List<Row> usages)
     {
-        List<string[]> rows = [["QUEUE", "PERIOD", "CPU-HOURS", "GIB-HOURS", "GPU-HOURS"]];
-        foreach (var hours in usages)
+        string[] keys = usages[0].User is null ? ["QUEUE"] : ["QUEUE", "USER"];
+        List<string[]> rows = [[.. keys, "PERIOD", "CPU-HOURS", "GIB-HOURS", "GPU-HOURS"]];
+        foreach (var (hours, user) in usages)
         {
-            rows.Add([hours.Queue, $"{period}", $"{hours.Cpu:0.00}", $"{hours.MemoryGiB:0.00}", $"{hours.Gpu:0.00}"]);
+            string[] names = user is null ? [hours.Queue] : [hours.Queue, user];
+            rows.Add([.. names, $"{period}", $"{hours.Cpu:0.00}", $"{hours.MemoryGiB:0.00}", $"{hours.Gpu:0.00}"]);
         }
 
         new TablePrinter(terminal.Out).Print(rows);
     }
 
-    private static JsonObject JsonOf(UsagePeriod period, List<UsageHours> usages) =>
-        JsonOutput.ListOf(usages.Select(hours => new JsonObject
+    private static JsonObject JsonOf(UsagePeriod period, List<Row> usages) =>
+        JsonOutput.ListOf(usages.Select(row => JsonOf(period, row.Hours, row.User)));
+
+    private static JsonObject JsonOf(UsagePeriod period, UsageHours hours, string? user)
+    {
+        var item = new JsonObject
         {
             ["queue"] = hours.Queue,
             ["from"] = UsagePeriod.Format(period.First),
@@ -104,5 +119,10 @@ internal static class UsageCommand
             ["cpuHours"] = Math.Round(hours.Cpu, 6),
             ["memoryGiBHours"] = Math.Round(hours.MemoryGiB, 6),
             ["gpuHours"] = Math.Round(hours.Gpu, 6),
-        }));
+        };
+        if (user is not null) item["user"] = user;
+        return item;
+    }
+
+    private sealed record Row(UsageHours Hours, string? User);
 }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using ControlPlane.Agent.History;
 using ControlPlane.Agent.Logs;
@@ -46,9 +47,71 @@ public sealed class HistorySearchTests : IDisposable
             };
             var expected = all.FindAll(line => query.Covers(line.Time) && query.Matches(line.Text));
             Assert.Equal(expected, Read(query));
+            Assert.Equal(expected, ReadInBlocks(query));
             var tail = round == 0 ? int.MaxValue : random.Next(300);
             Assert.Equal(expected.TakeLast(tail).Reverse(), Read(query with { Tail = tail }));
         }
+    }
+
+    [Theory]
+    [InlineData(1, 2)]
+    [InlineData(2, 30)]
+    [InlineData(3, 1000)]
+    public void Skipping_and_sending_blocks_equal_reading_each_line(int seed, int chunksPerStream)
+    {
+        string[] rare = ["DeadLock", "dead\e[1;31m\e[Klock", "dead\nlock", "ОШИБКА", "Größe", "\e", "dead\e[lock"];
+        var random = new Random(seed);
+        var text = string.Concat(Enumerable.Range(0, 6000).Select(_ => random.Next(60) == 0
+            ? rare[random.Next(rare.Length)] : new string('x', random.Next(60)) + "\n"));
+        var log = new TwoStreamLog(_data["run"]);
+        var isStderr = false;
+        for (var start = 0; start < text.Length;)
+        {
+            var chunk = text.Substring(start, Math.Min(random.Next(1, 500), text.Length - start));
+            isStderr ^= random.Next(chunksPerStream) == 0;
+            log.Write(chunk, isStderr);
+            start += chunk.Length;
+            if (random.Next(100) > 0) continue;
+            log.Write("dead", isStderr);
+            log.Write("between\n", !isStderr);
+            log.Write("lock\n\n50%\r100%\r\n", isStderr);
+        }
+
+        log.Write("\n", isStderr);
+        File.AppendAllBytes(_data["run.log"], [0xff, .. "\nafter an invalid byte\n"u8]);
+        _store.Add(new("id", "team", Start) { Pod = "p", From = Start, To = Start.AddHours(1) }, _data["run"]);
+        var all = Read(All);
+        Assert.Equal(all, ReadInBlocks(All));
+        Assert.InRange(Read(All with { AllowsBlocks = true }).Count, 1, all.Count / 2);
+        foreach (var wanted in (string[])["deadlock", "ошибка", "GRÖßE"])
+        {
+            var expected = all.FindAll(
+                line => line.Text.Replace("\e[1;31m\e[K", "").Contains(wanted, StringComparison.OrdinalIgnoreCase));
+            var query = All with { Grep = wanted };
+            Assert.NotEmpty(expected);
+            Assert.Equal(expected, Read(query));
+            Assert.Equal(Enumerable.Reverse(expected), Read(query with { Tail = 10_000 }));
+        }
+    }
+
+    [Theory]
+    [InlineData("error: disk", true)]
+    [InlineData("31m", false)]
+    [InlineData("\e[31m", true)]
+    public void Color_codes_count_only_for_a_string_that_has_one(string wanted, bool isFound) =>
+        Assert.Equal(isFound, new LogGrep(wanted).IsIn("\e[31mERROR\e[0m: disk\e["));
+
+    [Fact]
+    public async Task The_longest_lines_are_sent_in_bounded_chunks()
+    {
+        var text = new string('x', 256 << 10);
+        _store.Append("team", "shop", "web", [(Start, text)]);
+        using var source = _store.Open(_store.All()[0])!;
+        var token = TestContext.Current.CancellationToken;
+        var sizes = await LogReader
+            .ReadAsync(source, LineSelection.Everything, TimeProvider.System, () => true, null, token)
+            .Select(chunk => chunk.Length).ToListAsync(token);
+        Assert.Equal([65_536, 65_536, 65_536, 65_536, 1], sizes);
     }
 
     [Fact]
@@ -126,6 +189,20 @@ public sealed class HistorySearchTests : IDisposable
             request, (chunk, token) => sent.WriteAsync(chunk, token).AsTask(), TestContext.Current.CancellationToken);
         Assert.Contains("\"text\":\"line\"", Encoding.UTF8.GetString(sent.ToArray()));
     }
+
+    private static List<HistoryLine> Transfer(List<HistoryLine> sent, HistoryDecoder decoder)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        sent.ForEach(new HistoryEncoder(bytes, isCompact: true).Write);
+        decoder.Add(bytes.WrittenMemory);
+        var received = new List<HistoryLine>();
+        while (decoder.Read() is { } line) received.Add(line);
+        return received;
+    }
+
+    // From the agent through a server to a client.
+    private List<HistoryLine> ReadInBlocks(HistoryQuery query) =>
+        Transfer(Transfer(Read(query with { AllowsBlocks = true }), new() { KeepsBlocks = true }), new());
 
     private List<HistoryLine> Read(HistoryQuery query, NamespaceIdentity? identity = null)
     {

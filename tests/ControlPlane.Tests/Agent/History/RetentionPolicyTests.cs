@@ -7,6 +7,24 @@ public sealed class RetentionPolicyTests
     private static readonly DateTimeOffset Start = DateTimeOffset.UnixEpoch;
     private static readonly RetentionPolicy Policy = new(TimeSpan.FromDays(7), 400 << 20);
 
+    [Theory]
+    [InlineData("ReplicaSet/loud-N", "Deployment/loud")]
+    [InlineData("WorkflowRun/loud", "Job/step-N")]
+    public void Outside_apps_a_flood_counts_against_its_top_owner(string first, string second)
+    {
+        var quiet = Unowned(1)[0] with { To = Start.AddDays(-1) };
+        var flood = Unowned(200).ConvertAll(log =>
+            log with { Owners = [$"Pod/loud-{log.Id}", first.Replace("N", log.Id), second.Replace("N", log.Id)] });
+        Assert.Equal(flood[..101], Policy.Excess([quiet, .. flood]));
+    }
+
+    [Fact]
+    public void Among_equal_workloads_the_oldest_logs_go_first()
+    {
+        var logs = Unowned(150);
+        Assert.Equal(logs[..50], Policy.Excess(logs));
+    }
+
     [Fact]
     public void A_flood_displaces_only_its_own_oldest_logs()
     {
@@ -35,6 +53,9 @@ public sealed class RetentionPolicyTests
         var logs = Logs("a", "web", 5);
         Assert.Equal(logs[..2], Policy.Expired(logs, Start.AddDays(7).AddMinutes(2)));
     }
+
+    private static List<StoredLog> Unowned(int count) =>
+        Logs("team", "p", count).ConvertAll(log => log with { Source = null, Owners = [$"Pod/{log.Id}"] });
 
     private static IEnumerable<int> SizesOf(IEnumerable<StoredLog> logs) =>
         logs.CountBy(log => log.Namespace).Select(count => count.Value);

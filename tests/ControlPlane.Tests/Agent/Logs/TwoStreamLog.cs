@@ -10,11 +10,12 @@ internal sealed class TwoStreamLog(string stem)
     public static readonly DateTimeOffset Start = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     private readonly List<(string Text, bool IsStderr)> _chunks = [];
+    private long _sizeBytes;
 
     public void Write(string text, bool isStderr)
     {
-        ChunkRecord[] record =
-            [ChunkRecord.Of(Start.AddSeconds(_chunks.Count), _chunks.Sum(one => one.Text.Length), isStderr)];
+        ChunkRecord[] record = [ChunkRecord.Of(Start.AddSeconds(_chunks.Count), _sizeBytes, isStderr)];
+        _sizeBytes += Encoding.UTF8.GetByteCount(text);
         File.AppendAllBytes(ChunkIndex.PathOf(stem), MemoryMarshal.AsBytes(record.AsSpan()));
         File.AppendAllText(stem + ".log", text);
         _chunks.Add((text, isStderr));

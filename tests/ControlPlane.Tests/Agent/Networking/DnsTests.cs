@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
 using ControlPlane.Agent.Networking.Dns;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
@@ -16,6 +17,8 @@ public sealed class DnsTests
 {
     private static readonly ClusterZone Names = new(
         [
+            Read<Service>("{'metadata':{'namespace':'shop','name':'my-db','annotations':{"
+                + "'controlplane.dev/dns-aliases':'my_db,a.example.org,web,b.,c'}},'spec':{'clusterIP':'10.96.0.8'}}"),
             ServiceOf("web", "'clusterIP':'10.96.0.7','ports':[{'name':'http','port':80}]"),
             ServiceOf("db", "'clusterIP':'None'"),
             ServiceOf("mail", "'type':'ExternalName','externalName':'mail.example.test'"),
@@ -27,6 +30,10 @@ public sealed class DnsTests
                 + "{'addresses':['10.244.0.3'],'hostname':'db-1','conditions':{'ready':false}}]}"),
             Read<EndpointSlice>("{'metadata':{'namespace':'shop','labels':{'kubernetes.io/service-name':'db'}},"
                 + "'endpoints':[{'addresses':['10.244.0.2'],'hostname':'db-0'}]}"),
+            SliceOf("web", "{'addresses':['10.244.0.2']},{'addresses':['10.244.0.4'],'hostname':'web-0'},"
+                + "{'addresses':['10.244.0.5']},{'addresses':['192.0.2.1']},{'addresses':['fd00::5']}"),
+            SliceOf("my-db", "{'addresses':['10.244.0.4']},{'addresses':['10.244.0.5']}"),
+            SliceOf("db", "{'addresses':['fd00::6']}"),
         ]);
 
     [Theory]
@@ -48,12 +55,44 @@ public sealed class DnsTests
     [InlineData("cluster.local", "Axfr", "Refused 0", "")]
     [InlineData("mail.shop.svc.cluster.local", "A", "ServerFailure 1", "")]
     [InlineData("example.org", "A", "ServerFailure 0", "")]
+    [InlineData("My_DB.shop.svc.cluster.local", "A", "Found 1", "0a600008")]
+    [InlineData("a.example.org.shop.svc.cluster.local", "A", "Found 1", "0a600008")]
+    [InlineData("example.org.shop.svc.cluster.local", "A", "NoSuchName 0", "")]
+    [InlineData("c.shop.svc.cluster.local", "A", "NoSuchName 0", "")]
+    [InlineData("my_db.other.svc.cluster.local", "A", "NoSuchName 0", "")]
+    [InlineData("a.example.org", "A", "ServerFailure 0", "")]
+    [InlineData("db-0.db.shop.svc.cluster.local", "A", "Found 1", "0af40002")]
+    [InlineData("fd00--6.db.shop.svc.cluster.local", "Aaaa", "Found 1", "fd00")]
+    [InlineData("web-0.web.shop.svc.cluster.local", "A", "Found 1", "0af40004")]
+    [InlineData("web-0.web.shop.svc.cluster.local", "Aaaa", "Found 0", "")]
+    [InlineData("10-244-0-5.web.shop.svc.cluster.local", "A", "Found 1", "0af40005")]
+    [InlineData("10-244-0-6.web.shop.svc.cluster.local", "A", "NoSuchName 0", "")]
+    [InlineData("2.0.244.10.in-addr.arpa", "Ptr", "Found 1", "0464622d30" + "026462")]
+    [InlineData("4.0.244.10.in-addr.arpa", "Ptr", "Found 1", "057765622d30" + "03776562")]
+    [InlineData("5.0.244.10.in-addr.arpa", "Ptr", "Found 1", "2d35" + "056d792d6462")]
+    [InlineData("3.0.244.10.in-addr.arpa", "Ptr", "NoSuchName 0", "")]
+    [InlineData("9.9.96.10.in-addr.arpa", "Ptr", "NoSuchName 0", "")]
+    [InlineData("1.2.0.192.in-addr.arpa", "Ptr", "ServerFailure 0", "")]
     public async Task Names_resolve_as_in_Kubernetes(string name, string type, string outcome, string hexInResponse)
     {
         var question = Query(name, Enum.Parse<RecordType>(type));
         var response = (await Resolver().ResolveAsync(question, isTcp: true, default))!;
         Assert.Equal(outcome, $"{(DnsResponseCode)(response[3] & 15)} {response[7]}");
         Assert.Contains(hexInResponse, Convert.ToHexStringLower(response[question.Length..]));
+    }
+
+    [Fact]
+    public void The_name_of_an_endpoint_takes_little_memory()
+    {
+        var ids = Enumerable.Range(1, 150).ToList();
+        var pods = Enumerable.Range(1, 200).ToList();
+        var services = ids.Select(id => ServiceOf($"s{id}", $"'clusterIP':'10.96.0.{id}'")).ToList();
+        var slices = ids.Select(id => SliceOf($"s{id}",
+            string.Join(',', pods.Select(pod => $"{{'addresses':['10.244.{id}.{pod}']}}")))).ToList();
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var zone = new ClusterZone(services, slices);
+        Assert.InRange((GC.GetAllocatedBytesForCurrentThread() - before) / 30_000, 0, 250);
+        Assert.Single(zone.Find("10-244-150-200.s150.shop.svc.cluster.local")!);
     }
 
     [Theory]
@@ -160,7 +199,7 @@ public sealed class DnsTests
 
     private static DnsResolver Resolver()
     {
-        var resolver = new DnsResolver(() => [], new FakeTimeProvider());
+        var resolver = new DnsResolver(() => [], new FakeTimeProvider()) { Ranges = ClusterRanges.Default };
         resolver.Set(Names);
         return resolver;
     }
@@ -170,6 +209,10 @@ public sealed class DnsTests
 
     private static Service ServiceOf(string name, string spec) =>
         Read<Service>($"{{'metadata':{{'name':'{name}','namespace':'shop'}},'spec':{{ {spec} }} }}");
+
+    private static EndpointSlice SliceOf(string service, string endpoints) => Read<EndpointSlice>(
+        $"{{'metadata':{{'namespace':'shop','labels':{{'kubernetes.io/service-name':'{service}'}}}},"
+        + $"'endpoints':[{endpoints}]}}");
 
     private static T Read<T>(string json) where T : class, IResource<T> => Given.Parse(json).Deserialize(T.TypeInfo)!;
 }

@@ -1,5 +1,5 @@
 using System.Net;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Floating;
 
 namespace ControlPlane.Tests.Agent.Networking;
 

@@ -2,6 +2,8 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Services;
+using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -24,6 +26,7 @@ public sealed class HealthCheckPortTests : IDisposable
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
     [Fact]
+    [Trait("FeatureOff", "health-check-ports"), Trait("FeatureOn", "health-check-ports")]
     public async Task The_port_follows_the_local_ready_endpoints_and_closes_with_the_feature()
     {
         var api = new TestApi();

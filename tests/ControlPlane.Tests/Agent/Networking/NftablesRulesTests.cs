@@ -1,9 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Firewall;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Networking.Peers;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Harness;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -64,6 +67,7 @@ public sealed class NftablesRulesTests
     [Theory]
     [InlineData(AddressFamily.InterNetwork)]
     [InlineData(AddressFamily.InterNetworkV6)]
+    [Trait("FeatureOff", "dead-connections"), Trait("FeatureOn", "dead-connections")]
     public void Only_the_connections_through_the_Service_that_an_endpoint_has_left_are_aborted(AddressFamily family) =>
         InOwnNetwork(rules =>
         {
@@ -74,11 +78,18 @@ public sealed class NftablesRulesTests
             var kept = left with { Port = 81 };
             rules.Set("services", Range, [left, kept]);
             using Socket orphan = Connect(left), other = Connect(kept);
+            var enabled = new ClusterSettings(new Dictionary<string, string> { ["dead-connections"] = "true" });
             var orphans = new OrphanedConnections(
-                () => rules.Wanted, _ => peer, _ => null, TimeProvider.System, NullLogger.Instance);
+                () => enabled, () => rules.Wanted, _ => peer, _ => null, TimeProvider.System, NullLogger.Instance);
             Assert.Empty(orphans.FindPeers());
 
             rules.Set("services", Range, [left with { Targets = [] }, kept]);
+            var disabled = new OrphanedConnections(() => ClusterSettings.Absent, () => rules.Wanted, _ => peer,
+                _ => null, TimeProvider.System, NullLogger.Instance);
+            Assert.Empty(disabled.FindPeers());
+            disabled.Abort([peer]);
+            Assert.Equal(1, orphan.Send([1]));
+
             Assert.Equal(peer, Assert.Single(orphans.FindPeers()));
             orphans.Abort([peer]);
 
@@ -96,6 +107,33 @@ public sealed class NftablesRulesTests
                 return socket;
             }
         });
+
+    [Fact]
+    public void Clients_leave_a_primary_once_it_has_a_successor_and_other_Services_drain() => InOwnNetwork(rules =>
+    {
+        using var pod = new TcpListener(IPAddress.Parse("127.1.0.5"), 80);
+        pod.Start();
+        var successor = IPEndPoint.Parse("127.1.0.6:80");
+        var web = new DnatRule(ClusterIp, DnatRule.Tcp, 80, [(IPEndPoint)pod.LocalEndpoint]);
+        var database = web with { Port = 5432, LeadsToPrimary = true };
+        var enabled = new ClusterSettings(new Dictionary<string, string> { ["dead-connections"] = "true" });
+        var orphans = new OrphanedConnections(
+            () => enabled, () => rules.Wanted, _ => null, _ => null, TimeProvider.System, NullLogger.Instance);
+        rules.Set("services", Range, [web, database]);
+        using var visitor = new TcpClient($"{ClusterIp}", web.Port);
+        using var writer = new TcpClient($"{ClusterIp}", database.Port) { ReceiveTimeout = TimeoutMilliseconds };
+        orphans.AbortReplaced();
+
+        rules.Set("services", Range, [web, database with { Targets = [] }]);
+        orphans.AbortReplaced();
+        Assert.Equal(1, writer.Client.Send([1]));
+
+        rules.Set("services", Range, [web with { Targets = [successor] }, database with { Targets = [successor] }]);
+        orphans.AbortReplaced();
+        var error = Assert.ThrowsAny<SocketException>(() => writer.Client.Receive(new byte[1]));
+        Assert.Equal(SocketError.ConnectionAborted, error.SocketErrorCode);
+        Assert.Equal(1, visitor.Client.Send([1]));
+    });
 
     [Fact]
     public void An_unanswered_connection_moves_on_when_its_node_is_unreachable_and_an_established_one_stays() =>
@@ -166,6 +204,57 @@ public sealed class NftablesRulesTests
         flows.DeleteStale(rules);
         Assert.Equal(2, attempts);
     });
+
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    [InlineData("default via 192.0.2.1")]
+    [InlineData("default dev wan")]
+    [InlineData("10.0.0.0/8 via 192.0.2.1")]
+    [InlineData("default via 192.0.2.1 table default")]
+    [InlineData("default nexthop via 192.0.2.1 nexthop via 192.0.2.3")]
+    public void Packets_for_the_pod_range_take_only_the_routes_that_are_meant_for_it(string route) =>
+        InOwnNetwork(rules =>
+        {
+            Ip("link add wan up type veth peer name bridge0");
+            Ip("link set bridge0 up");
+            Ip("address add 192.0.2.2/24 dev wan");
+            Ip($"route add {route}");
+            Assert.False(rules.Repair());
+
+            using var client = new TcpClient(AddressFamily.InterNetwork);
+            var error = Assert.ThrowsAny<SocketException>(() => client.Connect("10.244.0.9", 80));
+            Assert.Equal(SocketError.ConnectionRefused, error.SocketErrorCode);
+            Assert.False(IsSent(Range.BaseAddress, "10.244.200.1"));
+            Assert.True(IsSent(IPAddress.Any, "10.244.200.1"));
+
+            // A link of any name may lead to pods, also from a Service whose own address is routed to the uplink.
+            Ip("route add 10.244.0.8 dev bridge0");
+            Assert.True(IsSent(IPAddress.Any, "10.244.0.8"));
+            var pod = IPEndPoint.Parse("10.244.0.8:9");
+            var service = new DnatRule(IPAddress.Parse("10.96.0.7"), DnatRule.Udp, 9, [pod]);
+            rules.Set("services", Range, [service]);
+            Assert.True(IsSent(IPAddress.Any, "10.96.0.7"));
+
+            Ip("route add 10.244.0.0/16 via 192.0.2.1");
+            Assert.False(rules.Repair());
+            Assert.True(IsSent(Range.BaseAddress, "10.244.200.1"));
+            Assert.False(IsSent(Range.BaseAddress, "10.244.0.9"));
+
+            static void Ip(string command) => NetworkTool.Run("ip", command.Split(' '), "install iproute2");
+        });
+
+    private static bool IsSent(IPAddress source, string destination)
+    {
+        using var client = new UdpClient(new IPEndPoint(source, 0));
+        try
+        {
+            return client.Send([1], new IPEndPoint(IPAddress.Parse(destination), 9)) == 1;
+        }
+        catch (SocketException dropped) when (dropped.SocketErrorCode == SocketError.AccessDenied)
+        {
+            return false;
+        }
+    }
 
     private static UdpClient Listen() =>
         new(new IPEndPoint(IPAddress.Loopback, 0)) { Client = { ReceiveTimeout = TimeoutMilliseconds } };

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Tests.Agent.Networking;

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Firewall;
+using ControlPlane.Agent.Networking.Peers;
+using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Harness;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -115,6 +117,10 @@ public sealed class PeerMonitorTests : IPeerTraffic, IOrphanedConnections
     IReadOnlySet<IPNetwork> IOrphanedConnections.FindPeers() => _withOrphans;
 
     void IOrphanedConnections.Abort(IReadOnlyList<IPNetwork> peers) => _aborted.AddRange(peers);
+
+    void IOrphanedConnections.AbortReplaced()
+    {
+    }
 
     private Task CheckAfterAsync(int seconds)
     {

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Policies;
+using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
 

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Text.Json;
-using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Networking.Services;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 

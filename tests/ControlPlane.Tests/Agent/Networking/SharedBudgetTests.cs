@@ -1,6 +1,8 @@
 using System.Net;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Networking.Services;
+using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
@@ -187,7 +189,7 @@ public sealed class SharedBudgetTests : IDisposable
     {
         var budgets = new NodeBudgets(Cache);
         var switches = new Dictionary<string, string> { [ClusterFeature.TenantIsolation.Name] = "true" };
-        budgets.SetFeatures([new() { Data = switches }]);
+        budgets.Apply(new ClusterSettings(switches));
         return budgets;
     }
 

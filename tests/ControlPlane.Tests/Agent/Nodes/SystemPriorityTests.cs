@@ -22,6 +22,7 @@ public sealed class SystemPriorityTests
     [InlineData(false, null, "8Gi", "4 8Gi")]
     [InlineData(false, "memory=1Gi", "8Gi", "4 7Gi")]
     [InlineData(true, "cpu=5,memory=0", "8Gi", "0 8Gi")]
+    [Trait("FeatureOff", "system-reserved"), Trait("FeatureOn", "system-reserved")]
     public async Task A_node_registers_its_capacity_less_the_reservation(
         bool isEnabled, string? flag, string memory, string allocatable)
     {

@@ -77,6 +77,7 @@ public sealed class ReclaimRuleTests
     }
 
     [Fact]
+    [Trait("FeatureOff", "reclaim"), Trait("FeatureOn", "reclaim")]
     public async Task A_noisy_offer_is_written_once_a_minute_a_drop_at_once_and_none_without_the_feature()
     {
         var api = new TestApi();

@@ -2,7 +2,8 @@ using System.Formats.Tar;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Firewall;
+using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Runtimes.Containers;
@@ -112,6 +113,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
             "{'supplementalGroups':[7],'seccompProfile':{'type':'Unconfined'}}")));
         agent.Api.AddPod("mighty", ImagePod("ls /dev; grep ' /sys sysfs rw' /proc/mounts && unshare --net id",
             main => main["securityContext"] = Given.Parse("{'privileged':true}")));
+        agent.Api.AddPod("files", ImagePod("ulimit -Sn; ulimit -Hn"));
         agent.Api.AddPod("walled", ImagePod(spec: spec => spec["runtimeClassName"] = "gvisor"));
         agent.Api.AddPod("shared", ImagePod("id -G; touch /part/new; stat -c %g /part/new",
             main => main["volumeMounts"] =
@@ -138,6 +140,9 @@ public sealed class ContainerPodTests : IAsyncLifetime
                 }));
         }
 
+        await agent.UntilAsync("files", "Succeeded");
+        var limits = Array.ConvertAll(agent.Log("files").Trim().Split('\n'), int.Parse);
+        Assert.Equal(Math.Min(65_536, limits[1]), limits[0]);
         await agent.UntilAsync("usual", "Failed");
         Assert.Equal("CapEff:\t00000000a00425fb\nNoNewPrivs:\t0\nSeccomp:\t2\n0\n"
             + "unshare: unshare failed: Operation not permitted\n", agent.Log("usual"));

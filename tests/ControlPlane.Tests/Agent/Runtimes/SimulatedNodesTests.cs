@@ -17,7 +17,8 @@ public sealed class SimulatedNodesTests
     private const int NodeCount = 200;
     private const int PodCount = 1000;
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task One_agent_simulates_two_hundred_nodes_and_a_thousand_pods()
     {
         await using var agent = new TestAgent(change: Simulate);

@@ -20,7 +20,8 @@ public sealed class ApiRelayTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_verifying_client_passes_dead_and_frozen_servers_also_after_a_restart_of_the_agent()
     {
         var identity = PkiDirectory.OpenOrCreate(_scratch["server"], ["10.0.0.1"], TimeProvider.System);

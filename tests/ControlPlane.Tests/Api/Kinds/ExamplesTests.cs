@@ -42,7 +42,7 @@ public class ExamplesTests
                 document, new WriteContext(new(2026, 1, 2, 3, 4, 5, TimeSpan.Zero), metadata["uid"]!.ToString(), "me"));
             Assert.Empty(ObjectValidation.Validate(document, null, resource, null).All);
 
-            // The only expected warnings are those for kinds that are merely stored, and for nginx's IngressClass.
+            // The only expected warnings are those for kinds that are merely stored, and for Traefik's IngressClass.
             rules.Warn(document, warnings);
             var isOnlyStored = resource.Plural == "ingressclasses"
                 || (resource is { Plural: not "servicecidrs", Group: not "storage.k8s.io" }
@@ -57,7 +57,7 @@ public class ExamplesTests
     public void An_example_needs_no_registry_unless_it_is_a_tenant_or_from_the_Kubernetes_documentation(string path)
     {
         var text = Repository.Read(path);
-        var needsImages = Path.GetFileName(path) is "pi-job.yaml" or "hello-cronjob.yaml"
+        var needsImages = Path.GetFileName(path) is "pi-job.yaml" or "hello-cronjob.yaml" or "databaseserver.yaml"
             || path.StartsWith("manifests/tenants/", StringComparison.Ordinal);
         Assert.Equal(needsImages ? 0 : text.AsSpan().Count(" containers:"),
             text.AsSpan().Count("annotations: {controlplane.dev/runtime: process"));

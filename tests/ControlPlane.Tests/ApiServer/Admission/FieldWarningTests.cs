@@ -2,6 +2,7 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Tests.ApiServer.Writes;
 
 namespace ControlPlane.Tests.ApiServer.Admission;
@@ -47,6 +48,7 @@ public sealed class FieldWarningTests
     [InlineData("hpa.v1.autoscaling", Target + "a.example/v1}}", "scaleTargetRef")]
     [InlineData("hpa", Target + "apps/v1}, metrics: [{type: Resource, "
         + "resource: {name: ephemeral-storage, target: {type: Utilization, averageUtilization: 5}}}]}", "name")]
+    [InlineData("ing", Route + "null}, metadata: {annotations: {kubernetes.io/ingress.class: a}}", "annotations")]
     [InlineData("frameworks", "spec: {resources: {cpu: 1}, " + Toleration + "}", "tolerationSeconds")]
     [InlineData("pods", "spec: {" + Container + "], resources: {limits: {cpu: 1}}, " + Toleration + "}", "")]
     [InlineData("pods", "spec: {" + Container + ", {name: b, image: i}], resources: {limits: {cpu: 1}}}", "limits")]
@@ -89,5 +91,20 @@ public sealed class FieldWarningTests
         var request = TestPipeline.Request();
         await api.PatchAsync(volume.Key, "spec: {persistentVolumeReclaimPolicy: Delete}", request);
         Assert.Contains(request.Warnings, text => text.Contains("already released"));
+    }
+
+    [Theory]
+    [InlineData("198.51.100.9", "", 1)]
+    [InlineData("198.51.100.9", "0.0.0.0/0", 0)]
+    [InlineData("10.0.0.9", "", 0)]
+    public async Task A_load_balancer_on_a_public_floating_address_draws_a_warning(string ip, string range, int count)
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
+        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
+            $"metadata: {{namespace: kube-system}}, data: {{load-balancer: 'true', floating-address: {ip}}}");
+        var request = TestPipeline.Request();
+        await api.CreateAsync(Service.Resource, "a", $"{Balancer}loadBalancerSourceRanges: [{range}]}}", request);
+        Assert.Equal(count, request.Warnings.Count(text => text.Contains("is public")));
     }
 }

@@ -16,6 +16,7 @@ public sealed class GuaranteeAdmissionTests
     [InlineData("true", "default", "n2", 2, false)]
     [InlineData("true", "gold", "n1", 2, false)]
     [InlineData("false", "default", "n1", 2, false)]
+    [Trait("FeatureOff", "tenant-isolation"), Trait("FeatureOn", "tenant-isolation")]
     public async Task A_pod_with_a_node_name_cannot_take_what_is_freed_for_another_queues_guarantee(
         string isolation, string @namespace, string nodeName, int cpu, bool isRejected)
     {

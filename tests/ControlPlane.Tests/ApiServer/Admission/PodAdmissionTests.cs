@@ -110,6 +110,7 @@ public sealed class PodAdmissionTests
     }
 
     [Fact]
+    [Trait("FeatureOff", "runtime-classes"), Trait("FeatureOn", "runtime-classes")]
     public async Task A_missing_RuntimeClass_is_rejected_once_the_feature_is_enabled()
     {
         await using var api = await TestPipeline.StartAsync();

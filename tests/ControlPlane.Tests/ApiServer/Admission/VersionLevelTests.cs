@@ -70,6 +70,19 @@ public sealed class VersionLevelTests : IAsyncLifetime
         await _api.PatchAsync(queue.Key, "spec: {weight: 3}");
     }
 
+    [Fact]
+    public async Task Each_level_is_allowed_only_once_its_switch_is_on()
+    {
+        await _cluster.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
+        await _cluster.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name, "metadata: {namespace: kube-system}");
+        foreach (var level in ClusterFeature.All.Where(feature => feature.IsVersionLevel))
+        {
+            Assert.Equal(level.Release.VersionLevel - 1, Store.AllowedLevel());
+            await _cluster.PatchAsync(ClusterFeature.Key, $"data: {{{level.Name}: 'true'}}");
+            Assert.Equal(level.Release.VersionLevel, Store.AllowedLevel());
+        }
+    }
+
     [Theory]
     [InlineData("ingress: 'true'", 3)]
     [InlineData("version-level-4: 'true'", 4)]
@@ -77,6 +90,7 @@ public sealed class VersionLevelTests : IAsyncLifetime
     [InlineData("version-level-5: 'true'", 5)]
     [InlineData("version-level-4: 'false', version-level-5: 'true'", 5)]
     [InlineData("version-level-5: 'false', version-level-6: 'true'", 6)]
+    [InlineData("version-level-6: 'false', version-level-7: 'true'", 7)]
     [InlineData("version-level-4: 'true', version-level-99: 'true'", 4)]
     public async Task The_highest_known_switch_allows_its_level_and_the_lower_ones(string data, int allowed)
     {

@@ -11,6 +11,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Harness.Backends;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Tests.ApiServer.Backends;
 using ControlPlane.Tests.ApiServer.Writes;

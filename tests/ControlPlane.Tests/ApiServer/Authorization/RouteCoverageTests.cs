@@ -74,6 +74,9 @@ public sealed class RouteCoverageTests(ServerFixture server) : IClassFixture<Ser
         // A link gives no more than the user's own permissions.
         allowed.Remove($"POST {ServerRoutes.DashboardLinks}");
 
+        // Neither do the problems, which are filtered by them.
+        allowed.Remove($"GET {ServerRoutes.Problems}");
+
         // Any user may ask whether CI tokens are supported. Getting one needs permissions in the body's namespace.
         allowed.Remove($"GET {CiIdentity.TokensPath}");
         allowed.Remove($"POST {CiIdentity.TokensPath}");
@@ -89,6 +92,8 @@ public sealed class RouteCoverageTests(ServerFixture server) : IClassFixture<Ser
     [InlineData(ServerFixture.NobodyToken, "GET", "/controlplane/v1/members")]
     [InlineData(ServerFixture.NobodyToken, "GET", "/hubs/events?kind=Pod")]
     [InlineData(ServerFixture.NodeToken, "POST", ServerRoutes.DashboardLinks)]
+    [InlineData(ServerFixture.NodeToken, "GET", ServerRoutes.Problems)]
+    [InlineData(ServerFixture.NobodyToken, "GET", ServerRoutes.Problems + "?namespace=default")]
     public async Task The_remaining_routes_need_a_permission(string token, string method, string path)
     {
         using var client = server.Client(token);
@@ -105,7 +110,8 @@ public sealed class RouteCoverageTests(ServerFixture server) : IClassFixture<Ser
         Assert.NotEmpty(methods);
         foreach (var method in methods)
         {
-            var request = new { kind = "Pod", @namespace = "default", name = "x" };
+            var name = method.Name is "Logs" or "Problems" ? "x" : null;
+            var request = new { kind = "Pod", @namespace = "default", name };
             var error = await Assert.ThrowsAsync<HubException>(
                 () => hub.StreamAsync<object>(method.Name, request).FirstAsync().AsTask());
             Assert.Contains("is forbidden: User \"nobody\" cannot", error.Message);

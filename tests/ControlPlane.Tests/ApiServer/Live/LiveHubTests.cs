@@ -91,6 +91,30 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
         Assert.Contains(message, rejection.Message);
     }
 
+    [Theory]
+    [InlineData("namepsace", "a", "did you mean \"namespace\"?")]
+    [InlineData("name", "a", "BadRequest: unknown field \"name\": the fields are ")]
+    [InlineData("selector", "a", "BadRequest: unknown field \"selector\"")]
+    [InlineData("snapshot", "no", "BadRequest: snapshot: \"no\" is invalid; send true or false")]
+    [InlineData("resourceVersion", true, "BadRequest: resourceVersion: true is invalid; send a string")]
+    [InlineData("Namespace", "a", null)]
+    [InlineData("clientId", 7, null)]
+    public async Task A_misspelled_field_and_a_wrong_type_are_reported(string key, object value, string? message)
+    {
+        foreach (var isMessagePack in (bool[])[false, true])
+        {
+            await using var connection = await ConnectAsync(ServerFixture.AdminToken, isMessagePack);
+            var request = new Dictionary<string, object> { ["kind"] = "Pod", [key] = value };
+            var rejection = await Record.ExceptionAsync(() => FirstAsync(connection, request));
+            if (message is null) Assert.Null(rejection);
+            else Assert.Contains(message, rejection?.Message);
+        }
+    }
+
+    [Fact]
+    public async Task The_event_stream_reports_a_misspelled_parameter() =>
+        Assert.Equal(400, (await server.SendAsync("GET", "/hubs/events?kind=Pod&namepsace=a")).Code);
+
     [Fact]
     public async Task The_hub_authenticates_like_REST()
     {
@@ -101,7 +125,7 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
         await Assert.ThrowsAnyAsync<Exception>(() => ConnectAsync(null, isMessagePack: false));
     }
 
-    private static async Task FirstAsync(HubConnection connection, LiveRequest request)
+    private static async Task FirstAsync(HubConnection connection, object request)
     {
         await foreach (var _ in connection.StreamAsync<LiveEvent>("Watch", request)) return;
     }

@@ -105,8 +105,8 @@ public sealed class WatchBroadcastTests : IAsyncDisposable
 
     [Theory]
     [InlineData(1, 0)]
-    [InlineData(66, 0)]
-    [InlineData(100, 6)]
+    [InlineData(199, 0)]
+    [InlineData(200, 4)]
     [InlineData(5000, 30)]
     public void Only_a_pass_over_many_watchers_is_followed_by_a_pause(int watcherCount, int milliseconds) =>
         Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), WatchBroadcaster.PauseAfter(watcherCount));
@@ -114,7 +114,7 @@ public sealed class WatchBroadcastTests : IAsyncDisposable
     [Fact]
     public async Task Changes_during_a_pause_reach_every_watcher()
     {
-        for (var i = 0; i < 100; i++) Watch(label: null, after: 0);
+        for (var i = 0; i < 200; i++) Watch(label: null, after: 0);
         await UntilParkedAsync(_watchers);
         for (var round = 0; round < 5; round++)
         {

@@ -38,8 +38,9 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
     private static readonly string[] PrintErrors =
     [
         "apply -f FILES/job.yaml", "plan -f FILES/job.yaml", "get pod/p", "describe pod/p", "delete pod/p", "logs p",
-        "doctor", "version", "dashboard", "dashboard token", "token create", "move-leader", "usage",
+        "doctor", "status", "version", "dashboard", "dashboard token", "token create", "move-leader", "usage",
         "workflow stop r", "workflow retry r", "snapshot save FILES/snapshot",
+        "job run true", "job list", "job logs j", "job fetch j", "job retry j", "job cancel j", "job delete j",
         "backup setup", "backup now", "backup disable",
         "deploy FILES --name web --from FILES/image.tar --command serve", "image push FILES/image.tar --name a:b",
         "app rollback -a web", "app config set A=b -a web", "app config unset A -a web", "app scale web=1 -a web",
@@ -52,7 +53,8 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "app prune -a web --keep 1", "app db shell redis -a web", "app db export redis FILES/out -a web",
         "app db import redis FILES/job.yaml -a web", "app db backup redis -a web", "app db restore redis -a web",
         "app db undo redis import -a web", "app db restart redis -a web", "app db close redis -a web",
-        "app db rebuild redis b -a web",
+        "app db rebuild redis b -a web", "app db rotate redis -a web", "app db update redis -a web",
+        "app db upgrade redis 9 -a web", "app db image redis -a web",
         "app db destroy redis -a web --confirm web", "app credential -a web",
         "plugin list", "plugin describe web", "plugin logs web", "plugin rollback web", "plugin remove web",
         "user add u --role view --namespace default", "user list", "user revoke u",
@@ -68,7 +70,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
     private static readonly string[] NotRun =
     [
         "dev", "setup", "server", "agent", "ingress-proxy", "init", "install", "uninstall", "completion", "simulate",
-        "plugin new", "plugin add", "plugin run", "image load", "image list", "image prune",
+        "tour", "plugin new", "plugin unpack", "plugin add", "plugin run", "image load", "image list", "image prune",
         "backup keygen", "backup list", "backup restore", "snapshot inspect", "snapshot restore",
         "member force-new-cluster", "app remote",
     ];
@@ -76,6 +78,10 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
     public static TheoryData<string> ObjectCommands => [.. PrintObjects, .. FollowObjects];
 
     public static TheoryData<string> ErrorCommands => [.. PrintErrors];
+
+    /// <summary>At least one line for each command that calls the API.</summary>
+    internal static IEnumerable<string> ClientLines => PrintObjects.Concat(FollowObjects).Concat(PrintErrors)
+        .Where(line => !line.StartsWith("import ", StringComparison.Ordinal));
 
     [Fact]
     public void Every_command_is_run_here_or_listed_as_not_run()

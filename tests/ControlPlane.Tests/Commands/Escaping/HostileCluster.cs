@@ -75,9 +75,15 @@ public sealed class HostileCluster : IAsyncLifetime
             - {name: admin, context: {cluster: c, user: admin}}
             - {name: {{{RejectedContext}}}, context: {cluster: c, user: other}}
             """);
-        File.WriteAllText(_scratch["job.yaml"], "{apiVersion: batch/v1, kind: Job, metadata: {name: pi}}");
-        File.WriteAllText(_scratch["marathon.json"], Parse("{id: a, cmd: $TEXT, $TEXT: 1}").ToJsonString());
-        File.WriteAllBytes(_scratch["image.tar"], TestImage.Layer(
+        WriteFiles(_scratch);
+    }
+
+    /// <summary>Writes the files that the command lines of <see cref="EscapingTests"/> name.</summary>
+    internal static void WriteFiles(Scratch scratch)
+    {
+        File.WriteAllText(scratch["job.yaml"], "{apiVersion: batch/v1, kind: Job, metadata: {name: pi}}");
+        File.WriteAllText(scratch["marathon.json"], Parse("{id: a, cmd: $TEXT, $TEXT: 1}").ToJsonString());
+        File.WriteAllBytes(scratch["image.tar"], TestImage.Layer(
             TestImage.Text("manifest.json", """[{"Config": "config.json", "Layers": []}]"""),
             TestImage.Text("config.json", """{"os": "linux", "rootfs": {"type": "layers", "diff_ids": []}}""")));
     }

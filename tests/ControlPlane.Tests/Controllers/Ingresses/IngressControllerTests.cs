@@ -13,7 +13,7 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Ingresses;
 using ControlPlane.Controllers.Services;
-using ControlPlane.IngressProxy;
+using ControlPlane.IngressProxy.Routing;
 
 namespace ControlPlane.Tests.Controllers.Ingresses;
 
@@ -54,6 +54,21 @@ public sealed class IngressControllerTests
         var conflicts = _events.FindAll(one => one.Reason == "HostConflict");
         Assert.Equal(isServed ? 0 : 1, conflicts.Count);
         Assert.All(conflicts, one => Assert.DoesNotMatch("blue|secret-name", one.Message));
+    }
+
+    [Fact]
+    public void The_class_nginx_is_served_with_its_feature_until_its_own_controller_is_installed()
+    {
+        var ingress = IngressOf("blue", "web", age: 1, "shop.test");
+        Apply(IngressOf("blue", "other", age: 2, "other.test"));
+        Apply(ingress with { Spec = ingress.Spec with { IngressClassName = "nginx" } });
+        Assert.False(HasAddress("blue", "web"));
+        Assert.EndsWith("feature enable ingress-nginx", Assert.Single(_events, one => one.Ingress == "web").Message);
+
+        Apply(Features(isIsolated: true) with { Data = Map("ingress", "true").Add("ingress-nginx", "true") });
+        Assert.True(HasAddress("blue", "web"));
+        Apply(new IngressClassView { Metadata = new() { Name = "nginx" }, Spec = new("k8s.io/ingress-nginx") });
+        Assert.False(HasAddress("blue", "web"));
     }
 
     [Fact]

@@ -28,6 +28,7 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
+    [Trait("FeatureOn", "volume-scheduling")]
     public async Task Existing_volumes_wait_for_a_pod_and_are_chosen_on_a_node_that_has_one_for_each_claim()
     {
         _cluster.Create("sc/disks", Delayed + "kubernetes.io/no-provisioner");
@@ -82,6 +83,7 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("FeatureOff", "volume-scheduling")]
     public async Task An_upgraded_cluster_binds_an_existing_volume_at_once()
     {
         await using var upgraded = new StorageCluster(schedulesVolumes: false);
@@ -128,7 +130,7 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
         await _cluster.UntilAsync("pvc/data", claim => claim is null);
         Provision("late");
         await _cluster.UntilAsync("pv/late", volume => volume.Text("status", "phase") == "Released");
-        Assert.Equal("Released", _cluster.Find("pv/v").Text("status", "phase"));
+        await _cluster.UntilAsync("pv/v", volume => volume.Text("status", "phase") == "Released");
         Assert.Null(_cluster.Find("pv/v").At("metadata", "deletionTimestamp"));
 
         void Provision(string name) => _cluster.Create($"pv/{name}", $$"""

@@ -35,7 +35,8 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
 
     private static readonly Lazy<List<JsonObject>> Examples = new(() =>
     [
-        .. Repository.Files("manifests/examples", ".yaml")
+        .. Repository.Files("manifests/examples", ".yaml").Concat(Repository.Files("manifests/templates", ".yaml"))
+            .OrderBy(Path.GetFileName, StringComparer.Ordinal)
             .SelectMany(path => YamlDocuments.Read(Repository.Read(path), path))
             .Select(manifest => (JsonObject)manifest.Root),
     ]);
@@ -168,6 +169,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
             "CustomResourceDefinition" =>
                 $"{document.Text("spec", "names", "plural")}.{document["spec"]!["group"] = $"g{number}.test"}",
             "APIService" => $"{document.Text("spec", "version")}.{document["spec"]!["group"] = $"g{number}.test"}",
+            "DatabaseServer" => $"v{number}-postgres",
             _ => $"v{number}",
         };
         return document;

@@ -13,6 +13,7 @@ public sealed class BalancedServiceTests : IDisposable
     [InlineData(true, 32, 8, "7 7 6")]
     [InlineData(true, 64, 0, "9 6 5")]
     [InlineData(false, 32, 0, "20 0 0")]
+    [Trait("FeatureOff", "balance-services"), Trait("FeatureOn", "balance-services")]
     public async Task Twenty_apps_use_all_nodes_by_their_size(bool isEnabled, int firstCpu, int gpus, string expected)
     {
         if (isEnabled) _cluster.Enable("balance-services");

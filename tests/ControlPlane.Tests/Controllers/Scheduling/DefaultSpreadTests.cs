@@ -122,6 +122,7 @@ public sealed class DefaultSpreadTests
     }
 
     [Fact]
+    [Trait("FeatureOff", "spread-replicas"), Trait("FeatureOn", "spread-replicas")]
     public void Enabling_the_feature_counts_the_replicas_that_already_run()
     {
         SetFeature(false);

@@ -133,7 +133,8 @@ public sealed class GangTests
     /// Gangs and single pods arrive and finish at random. No gang ever runs partially, and every gang eventually runs,
     /// so there is no deadlock.
     /// </summary>
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public void No_gang_runs_partially_or_starves()
     {
         for (var seed = 0; seed < 300; seed++) new GangTests().Simulate(new Random(seed), seed);

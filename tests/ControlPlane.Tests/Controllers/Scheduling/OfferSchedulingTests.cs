@@ -33,7 +33,7 @@ public sealed class OfferSchedulingTests : IAsyncDisposable
             () => _cluster.Api.All<Pod>().All(pod => pod.Status.Conditions.Length > 0), "every pod was considered");
         Assert.Equal([4, 4], _cluster.Api.All<Offer>().Select(offer => offer.Count));
         Assert.Equal(4, _cluster.Api.All<Pod>().Count(pod => pod.IsBound));
-        Assert.Contains("is offered to framework \"heavy/",
+        Assert.Contains("is offered to a framework of another namespace",
             _cluster.Api.All<Pod>().First(pod => !pod.IsBound).Status.Conditions.Find("PodScheduled")!.Message);
     }
 

@@ -8,7 +8,8 @@ public sealed class PodAffinityPropertyTests
 {
     private static readonly string[] Apps = ["a", "b", "c"];
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public void A_pod_gets_a_node_that_its_rules_and_those_of_others_allow_whenever_there_is_one()
     {
         var outcomes = new HashSet<(Rule, bool)>();

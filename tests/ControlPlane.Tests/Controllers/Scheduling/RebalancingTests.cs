@@ -31,6 +31,7 @@ public sealed class RebalancingTests : IDisposable
     public void Dispose() => _cluster.Dispose();
 
     [Fact]
+    [Trait("FeatureOn", "rebalance-replicas")]
     public async Task Replicas_move_one_at_a_time_to_settled_nodes_and_none_is_ever_missing()
     {
         await StartAsync(replicas: 6);
@@ -78,6 +79,7 @@ public sealed class RebalancingTests : IDisposable
     [InlineData("", "'nodeName':'n0',", true)]
     [InlineData("", "'nodeSelector':{'host':'n0'},", true)]
     [InlineData("", "", false)]
+    [Trait("FeatureOff", "rebalance-replicas")]
     public async Task What_is_meant_to_stay_stays(string deployment, string pod, bool isEnabled)
     {
         await StartAsync(pod: pod, isEnabled: isEnabled);

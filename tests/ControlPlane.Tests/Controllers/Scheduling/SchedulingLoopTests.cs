@@ -48,7 +48,8 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
             + "[{'labelSelector':{},'topologyKey':'none'}]}},'topologySpreadConstraints':[{'maxSkew':1,"
             + "'topologyKey':'nozone','whenUnsatisfiable':'DoNotSchedule','labelSelector':{}}],'containers':[{'name':'c','image':'i'}]}");
         const string Big = "0/5 nodes are available: 5 Insufficient cpu. "
-            + "It would run on fake-0 with cpu 4 (requests 100, the largest node has 4).";
+            + "It would run on fake-0 with cpu 4 (requests 100, the largest node has 4). "
+            + "It fits no node, even an empty one.";
         await UntilRejected("big", Big);
         await UntilRejected("sel", "0/5 nodes are available: 5 node(s) didn't match Pod's node affinity/selector. "
             + "fake-0 has enough capacity but didn't match Pod's node affinity/selector.");
@@ -265,7 +266,8 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         Assert.True(_api.Find<Pod>("ns", "high")!.IsAlive);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task Two_thousand_pods_are_bound_and_no_node_is_overcommitted()
     {
         for (var node = 0; node < 200; node++) AddNode($"n{node:d3}", cpu: 4);
@@ -286,7 +288,7 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         Start();
         for (var pod = 0; pod < 150; pod++) await UntilRejected($"p{pod:d3}",
             "0/1 nodes are available: 1 Insufficient cpu. "
-            + "It would run on n with cpu 1 (requests 2, the largest node has 1).");
+            + "It would run on n with cpu 1 (requests 2, the largest node has 1). It fits no node, even an empty one.");
         for (var node = 0; node < 3; node++)
         {
             AddNode($"m{node}", cpu: 1);

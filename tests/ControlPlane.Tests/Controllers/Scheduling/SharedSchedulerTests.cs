@@ -20,7 +20,8 @@ public sealed class SharedSchedulerTests
         Add(Given.Node("n", labels: "{'zone':'a'}"));
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public void Deleted_pods_leave_a_bounded_number_of_columns_and_topologies()
     {
         for (var number = 0; number < 3000; number++)

@@ -58,6 +58,40 @@ public sealed class UsageLedgerTests : IDisposable
     }
 
     [Fact]
+    public async Task Quarter_hours_have_own_pods_and_preemptions_survive_an_election_and_omit_an_outage()
+    {
+        _cluster.Enable("version-level-6");
+        _cluster.Enable("version-level-7");
+        _cluster.Add(new("own", "parent"));
+        await RunAsync(minutes: 9);
+        _cluster.ChangeLeader();
+        await RunAsync(minutes: 7);
+        _cluster.State.History.CountPreemption("a");
+        await RunAsync(minutes: 10);
+        _cluster.Time.Advance(TimeSpan.FromMinutes(34));
+        _cluster.ChangeLeader();
+        await RunAsync(minutes: 10);
+
+        Assert.Equal(["00:00 0", "00:15 1", "01:00 0"],
+            IntervalsOf("a")!.Select(one => $"{one.Start:HH:mm} {one.PreemptedPods}"));
+        Assert.Equal(500 * 900, IntervalsOf("a")![0].GpuMilliSeconds);
+        Assert.Equal(1000 * 900, IntervalsOf("parent")![0].CpuMilliSeconds);
+    }
+
+    [Fact]
+    public async Task Quarter_hours_need_level_7_and_add_a_bounded_size()
+    {
+        _cluster.Enable("version-level-6");
+        await RunAsync(minutes: 15);
+        Assert.Null(IntervalsOf("a"));
+        _cluster.Enable("version-level-7");
+        _cluster.ChangeLeader();
+        await RunAsync(minutes: 5005, step: 1001);
+        Assert.Equal(QueueUsage.IntervalsMax, IntervalsOf("a")!.Count);
+        Assert.InRange(_cluster.Api.All(QueueUsage.Resource).Max(one => one.Json.Length), 1, 30_000);
+    }
+
+    [Fact]
     public async Task Nothing_is_stored_below_level_6()
     {
         await RunAsync(minutes: 15);
@@ -83,6 +117,9 @@ public sealed class UsageLedgerTests : IDisposable
     [InlineData("2026-01..", null)]
     public void A_period_is_a_day_a_month_or_a_range(string text, string? expected) =>
         Assert.Equal(expected, UsagePeriod.Parse(text, _cluster.Time.GetUtcNow())?.ToString());
+
+    private IReadOnlyList<QueueUsageInterval>? IntervalsOf(string queue) =>
+        _cluster.Api.Find<QueueUsage>(null, queue)!.Intervals;
 
     private UsageHours HoursOf(string queue, string period) =>
         UsagePeriod.Parse(period, _cluster.Time.GetUtcNow())!.HoursOf(_cluster.Api.Find<QueueUsage>(null, queue)!);

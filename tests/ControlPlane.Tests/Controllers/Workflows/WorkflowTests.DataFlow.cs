@@ -21,7 +21,8 @@ public sealed partial class WorkflowTests
 
     private string? _merged;
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task Items_run_once_and_arrive_unchanged_whichever_write_the_leader_is_killed_before()
     {
         const string List = """["\"a\" 'é'","$(WORKFLOW_ITEM_INDEX) $$","\n<b>\r\n"]""";

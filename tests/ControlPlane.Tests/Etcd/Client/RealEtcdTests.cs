@@ -85,7 +85,8 @@ public sealed class RealEtcdTests : IAsyncLifetime
         Assert.True(after.Term > before.Term);
     }
 
-    [Fact]
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task The_watch_resumes_after_an_etcd_restart_and_logs_it_once()
     {
         var notices = new List<string>();

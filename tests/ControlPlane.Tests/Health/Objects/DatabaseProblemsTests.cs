@@ -37,7 +37,18 @@ public sealed class DatabaseProblemsTests
         Assert.Equal("controlplane app db restart postgres -n ns -a shop", problem.Command);
     }
 
-    private ClusterSnapshot ClusterOf(string roles, string patroniStatus = "{}")
+    [Theory]
+    [InlineData("a", true, "Member a: its disk is full. The primary cannot commit.")]
+    [InlineData("b", false, "Member b: its disk is full. The next fault stops writes.")]
+    public void A_ready_member_with_a_fault_does_not_count(string faulty, bool isOutage, string reason)
+    {
+        var cluster = ClusterOf("primary replica replica", faulty: faulty);
+        var problem = Assert.Single(cluster.Problems);
+        Assert.Equal(reason, problem.Reason);
+        Assert.Equal(isOutage, DatabaseProblems.IsOutage(problem, cluster));
+    }
+
+    private ClusterSnapshot ClusterOf(string roles, string patroniStatus = "{}", string? faulty = null)
     {
         foreach (var (member, role) in DatabaseMembers.All.Zip(roles.Split(' ')))
         {
@@ -47,9 +58,10 @@ public sealed class DatabaseProblemsTests
             var counts = $"spec: {{replicas: 1}}, status: {{readyReplicas: {(isReady ? 1 : 0)}, updatedReplicas: 1}}";
             var set = _items.Add("StatefulSet", $"ns/db-{member}", counts, labels);
             if (!isReady) continue;
+            var fault = member == faulty ? ", controlplane.dev/database-fault: its disk is full" : "";
             _items.Add("Pod", $"ns/db-{member}-0",
                 "status: {phase: Running, conditions: [{type: Ready, status: 'True'}]}",
-                $"{labels}, annotations: {{status: '{patroniStatus}'}}, {GivenItems.OwnedBy(set)}");
+                $"{labels}, annotations: {{status: '{patroniStatus}'{fault} }}, {GivenItems.OwnedBy(set)}");
         }
 
         return new ClusterSnapshot(_items, Now);

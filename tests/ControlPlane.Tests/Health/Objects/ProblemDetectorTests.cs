@@ -65,6 +65,17 @@ public sealed class ProblemDetectorTests
     }
 
     [Fact]
+    public void A_failure_of_job_run_is_no_problem_of_the_cluster()
+    {
+        Create<Job>($$"""
+            {'metadata':{'name':'lr','labels':{'controlplane.dev/job':'lr'} },
+             'spec':{'template':{'spec':{'restartPolicy':'Never',{{Containers}} } } },
+             'status':{'failed':1,'startTime':'2026-01-01T00:00:00Z','conditions':[{'type':'Failed','status':'True'}]} }
+            """);
+        AssertProblems();
+    }
+
+    [Fact]
     public void The_most_urgent_comes_first()
     {
         Create<Pod>($$"""

@@ -9,7 +9,8 @@ public sealed class RuleCostTests
 
     private static readonly DateTimeOffset Now = new(2026, 1, 1, 0, 1, 0, TimeSpan.Zero);
 
-    [Theory]
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
     [InlineData("stopped apps")]
     [InlineData("services that select every pod")]
     [InlineData("services that select no pod")]

@@ -44,6 +44,7 @@ public sealed class SurveyRulesTests
     [InlineData("controlplane_disk_free_bytes 1048576", "server s has 1 MiB of 10,240 MiB free", true)]
     [InlineData("controlplane_disk_inodes 50000\ncontrolplane_disk_free_inodes 0",
         "server s has 0 of 50,000 inodes free", true)]
+    [InlineData("controlplane_disk_stall_seconds 31", "the disk of server s does not respond", true)]
     [InlineData("etcd_mvcc_db_total_size_in_use_in_bytes 90", "the store uses 90 % of its quota", false)]
     [InlineData("controlplane_backup_last_success_timestamp_seconds 64000", "the last backup is 10 hours old", true)]
     [InlineData("controlplane_certificate_expiration_timestamp_seconds{certificate=\"ca\"} 964000",

@@ -126,8 +126,10 @@ internal sealed class HostGroup : IAsyncDisposable
     /// <summary>Transfers leadership in one attempt, which must complete within the election timeout.</summary>
     public async Task<MembershipOutcome.Done> MoveLeaderAsync(int via, int target)
     {
+        // A link drops messages until its backoff ends, and a candidate asks for each vote only once.
+        await UntilAsync("all running members to be connected", AreAllConnected);
         var outcome = await this[via].MoveLeaderAsync(this[target].Leadership.Self, CancellationToken.None);
-        Assert.True(outcome is MembershipOutcome.Done, outcome.ToString());
+        Assert.True(outcome is MembershipOutcome.Done, $"{outcome}\n{Dump()}");
         return (MembershipOutcome.Done)outcome;
     }
 
@@ -177,6 +179,21 @@ internal sealed class HostGroup : IAsyncDisposable
         }
 
         Directory.Delete(_directory, recursive: true);
+    }
+
+    private bool AreAllConnected()
+    {
+        var running = Enumerable.Range(0, _hosts.Count).Where(index => _hosts[index] is not null).ToList();
+        return running.All(from => running.All(to => IsConnected(from, to)));
+    }
+
+    // A link logs each failure, and the connection that ends it.
+    private bool IsConnected(int from, int to)
+    {
+        var latest = Notices.LastOrDefault(notice =>
+            notice.StartsWith($"s{from}: peer ", StringComparison.Ordinal)
+            && notice.Contains($" at {_members[to].Address}: ", StringComparison.Ordinal));
+        return latest is null || latest.EndsWith(": connected", StringComparison.Ordinal);
     }
 
     private string Dump() => string.Join('\n', _hosts.Select((host, index) =>

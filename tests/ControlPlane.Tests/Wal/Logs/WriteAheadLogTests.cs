@@ -242,4 +242,36 @@ public sealed class WriteAheadLogTests
         using var reopened = WriteAheadLog.Open(disk.AfterPowerCut(_ => false), Small);
         Assert.Equal(2UL, reopened.Last.Index);
     }
+
+    [Fact]
+    public void A_full_disk_takes_one_reserved_segment_for_each_permission_and_the_reserve_returns_with_the_space()
+    {
+        var disk = new FakeDisk();
+        var options = Small with { ReserveSegments = 2, ReserveSegmentBytes = Small.SegmentBytes };
+        using var log = WriteAheadLog.Open(disk, options);
+        for (var outage = 0; outage < 2; outage++)
+        {
+            Append();
+            disk.OnOperation = (_, what) =>
+            {
+                if (what.StartsWith("create", StringComparison.Ordinal)) throw new IOException("No space left");
+            };
+            for (var used = 0; used < options.ReserveSegments; used++)
+            {
+                Assert.Throws<StorageFullException>(Append);
+                log.PermitReserve();
+                Append();
+            }
+
+            log.PermitReserve();
+            Assert.Throws<StorageFullException>(Append);
+            disk.OnOperation = null;
+        }
+
+        log.Sync();
+        using var reopened = WriteAheadLog.Open(disk.AfterPowerCut(_ => false), Small);
+        Assert.Equal(log.Line(), reopened.Line());
+
+        void Append() => log.Append(Entry(log.Last.Index + 1, 1, new string('a', 300)));
+    }
 }

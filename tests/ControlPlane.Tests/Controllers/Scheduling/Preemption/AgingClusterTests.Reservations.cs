@@ -10,6 +10,7 @@ public sealed partial class AgingClusterTests
     [Theory]
     [InlineData(0, 4)]
     [InlineData(4, 20, Explicit = true, Traits = ["Speed", "Slow"])]
+    [Trait("FeatureOn", "lasting-reservations")]
     public Task Large_work_that_fits_beside_the_endless_pods_starts_within_a_bound(int first, int count) =>
         ForSeedsAsync(first, count, async (backlogs, number) =>
         {

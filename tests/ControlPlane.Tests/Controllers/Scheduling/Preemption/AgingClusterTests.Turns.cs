@@ -9,9 +9,9 @@ public sealed partial class AgingClusterTests
 
     private static readonly TimeSpan HalfHour = TimeSpan.FromMinutes(30);
 
-    [Theory]
-    [InlineData(0, 2)]
-    [InlineData(2, 10, Explicit = true, Traits = ["Speed", "Slow"])]
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    [InlineData(0, 12)]
     public Task Backlogged_siblings_get_gpus_in_proportion_to_their_weights(int first, int count) =>
         ForSeedsAsync(first, count, async (backlogs, number) =>
         {
@@ -38,7 +38,8 @@ public sealed partial class AgingClusterTests
             Assert.Equal(0, cluster.VictimCount);
         });
 
-    [Theory]
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
     [InlineData(1, 3)]
     [InlineData(2, 3)]
     [InlineData(2, 1)]

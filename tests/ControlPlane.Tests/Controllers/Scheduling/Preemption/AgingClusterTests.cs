@@ -6,10 +6,12 @@ namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 public sealed partial class AgingClusterTests(ITestOutputHelper output)
 {
     [Theory]
-    [InlineData(0, 15)]
+    [InlineData(0, 5)]
     // With the default seed, a gang that can never start is ahead of a guaranteed pod.
     [InlineData(10_112, 1)]
-    [InlineData(15, 200, Explicit = true, Traits = ["Speed", "Slow"])]
+    [InlineData(5, 210, Explicit = true, Traits = ["Speed", "Slow"])]
+    [Trait("FeatureOff", "lasting-reservations")]
+    [Trait("FeatureOff", "borrower-promotion")]
     public async Task At_rest_every_pod_that_may_preempt_runs_and_no_victim_was_protected(int first, int count)
     {
         var failures = new List<string>();

@@ -31,6 +31,7 @@ public sealed class BorrowerPromotionTests : IDisposable
     [InlineData(2, false, null)]
     [InlineData(2, true, null)]
     [InlineData(1, false, "high")]
+    [Trait("FeatureOn", "borrower-promotion")]
     public async Task New_pods_leave_room_for_their_queues_borrowers(int cpu, bool endTogether, string? priorityClass)
     {
         await BorrowAsync(Borrower with { Cpu = cpu, PriorityClass = priorityClass });
@@ -93,6 +94,41 @@ public sealed class BorrowerPromotionTests : IDisposable
         await _cluster.SettleAsync();
         Assert.Equal("empty", Assert.Single(_cluster.Running("next")).Spec.NodeName);
         Assert.DoesNotContain(_cluster.State.PodsOn("n"), pod => pod.IsPromotedBorrower);
+    }
+
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(3, false)]
+    [InlineData(3, true)]
+    [InlineData(4, true)]
+    public async Task Pods_that_have_waited_leave_room_for_their_queues_borrowers(int cpu, bool reserves)
+    {
+        _cluster.Enable("lasting-reservations");
+        var job = BacklogCluster.JobOf("job", "batch", gpus: 0);
+        _cluster.Running("lender").ForEach(_cluster.Remove);
+        _cluster.Add(job, 4, "n");
+        await BorrowAsync(Borrower);
+        _cluster.Add(Next with { Cpu = cpu }, 4);
+        await _cluster.SettleAsync();
+        var report = new RevocableCapacity(2000, 0, _cluster.Time.GetUtcNow());
+        _cluster.Api.Patch(new(Node.Resource, null, "n"),
+            Given.Parse($"{{'metadata':{{'annotations':{{'{RevocableCapacity.Annotation}':'{report}'}}}}}}"));
+        _cluster.Time.Advance(TimeSpan.FromSeconds(2));
+        if (reserves)
+        {
+            _cluster.Remove(_cluster.Running("job")[0]);
+            _cluster.Add(job);
+            await _cluster.SettleAsync();
+            Assert.Single(_cluster.State.Reserving);
+        }
+
+        foreach (var lender in _cluster.Running("job"))
+        {
+            _cluster.Remove(lender);
+            await _cluster.SettleAsync();
+        }
+
+        Assert.Equal((2, 2 / cpu), (_cluster.Running("borrower").Count, _cluster.Running("next").Count));
     }
 
     // The borrower of 2 CPUs then depends on one that is lent and one that is free.

@@ -1,4 +1,5 @@
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.Status;
@@ -346,7 +347,7 @@ public sealed class FullClusterTests : IDisposable
     }
 
     [Theory]
-    [InlineData("budget", "PodDisruptionBudget \"dev/dev\" allows no more disruptions. Relax that budget")]
+    [InlineData("budget", "a PodDisruptionBudget of another namespace allows no more disruptions. Relax that budget")]
     [InlineData("policy", "its preemptionPolicy is Never. Use a priority class that preempts.")]
     [InlineData("rollout", "For a rollout to proceed in place, raise its maxUnavailable.")]
     public async Task The_message_says_why_nothing_is_preempted(string obstacle, string expected)
@@ -370,12 +371,24 @@ public sealed class FullClusterTests : IDisposable
     [Theory]
     [InlineData("prod", true)]
     [InlineData("dev", false)]
+    [Trait("FeatureOn", "job-reclaim")]
     public async Task Only_a_pod_that_another_queue_preempts_is_marked_as_reclaimed(string queue, bool isMarked)
     {
         await RunAsync(Dev, 24);
         _cluster.Add(new("urgent", queue) { PriorityClass = "high" });
         await _cluster.StepAsync();
         Assert.Equal(isMarked, Reclaiming.WasReclaimed(Assert.Single(_cluster.Terminating)));
+    }
+
+    [Fact]
+    [Trait("FeatureOff", "job-reclaim")]
+    public async Task Without_the_feature_no_victim_is_marked_as_reclaimed()
+    {
+        _cluster.Api.Patch(ClusterFeature.Key, Given.Parse("{'data':{'job-reclaim':'false'}}"));
+        await RunAsync(Dev, 24);
+        _cluster.Add(new("urgent", "prod") { PriorityClass = "high" });
+        await _cluster.StepAsync();
+        Assert.False(Reclaiming.WasReclaimed(Assert.Single(_cluster.Terminating)));
     }
 
     private static string Rule(string kind, string app) =>

@@ -158,9 +158,10 @@ internal sealed class SteppedCluster : IDisposable
         }
     }
 
-    public void AddGang(App app, int size, string? topology = null)
+    public void AddGang(App app, int size, string? topology = null, bool isWhole = false)
     {
         var constraints = topology is null ? "" : $",'schedulingConstraints':{{'topology':[{{'key':'{topology}'}}]}}";
+        if (isWhole) constraints += ",'disruptionMode':{'all':{}}";
         Api.Create(PodGroup.Resource, Given.Parse($"{{'metadata':{{'name':'{app.Name}','namespace':"
             + $"'{app.Namespace}'}},'spec':{{'schedulingPolicy':{{'gang':{{'minCount':{size}}}}}{constraints}}}}}"));
         Add(app with { IsGang = true }, size);

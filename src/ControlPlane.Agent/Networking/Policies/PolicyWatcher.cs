@@ -1,0 +1,84 @@
+using System.Text.Json;
+using ControlPlane.Agent.Networking.State;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Informers;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Agent.Networking.Policies;
+
+/// <summary>Feeds the enforcer from the API. Watches the cluster's pods only while there is a policy.</summary>
+internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enforcer, NodeBudgets budgets,
+    NetworkWarnings warnings, TimeProvider time, ILogger logger)
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(2);
+
+    // Each update reads all pods. Pausing in proportion keeps a busy cluster from using a whole core on every node.
+    private const int PauseFactor = 3;
+
+    /// <summary>Runs until canceled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        await using var group = new InformerGroup(client, time)
+        {
+            OnInterrupted = (_, error) =>
+            {
+                if (error is ApiException { Status.Code: 403 }) enforcer.StopWaiting();
+            },
+        };
+        await enforcer.WhenNeeded.WaitAsync(cancellationToken);
+        var switches = group.WatchSettings();
+        var policies = group.Watch(NetworkPolicyView.Resource);
+        await group.WhenSynced(cancellationToken);
+        Informer? pods = null, namespaces = null;
+        while (true)
+        {
+            budgets.Apply(switches.Settings());
+            var isActive = policies.Cache.Count > 0
+                && switches.Settings().IsEnabled(ClusterFeature.NetworkPolicy);
+            if (isActive && pods is null)
+            {
+                pods = group.Watch(CompactQuery.PolicyPeers,
+                    change => RelevantPartOf(change.Old) != RelevantPartOf(change.New));
+                namespaces = group.Watch(Namespace.Resource);
+                await group.WhenSynced(cancellationToken);
+            }
+            else if (!isActive && pods is not null)
+            {
+                await group.StopAsync(pods);
+                await group.StopAsync(namespaces!);
+                pods = namespaces = null;
+            }
+
+            var started = time.GetTimestamp();
+            var isApplied = TryApply(() => !isActive ? PolicyInputs.Empty : new(policies.Views<NetworkPolicyView>(),
+                [.. pods!.Views<Pod>().Select(PolicyInputs.Trim).OfType<Pod>()], namespaces!.Views<Namespace>()));
+            var pause = time.GetElapsedTime(started) * PauseFactor;
+            await Task.Delay(pause < RetryInterval ? pause : RetryInterval, time, cancellationToken);
+            await group.WaitAsync(isApplied ? null : RetryInterval, cancellationToken);
+        }
+    }
+
+    private static string RelevantPartOf(ResourceObject? pod) =>
+        PolicyInputs.Trim(pod?.As<Pod>()) is { } trimmed ? JsonSerializer.Serialize(trimmed, Pod.TypeInfo) : "";
+
+    private bool TryApply(Func<PolicyInputs> read)
+    {
+        try
+        {
+            enforcer.Set(read());
+            warnings.Report(enforcer.Oversized);
+            return true;
+        }
+        catch (Exception error)
+        {
+            logger.LogError(error, "failed to update the rules for NetworkPolicies; retrying");
+            return false;
+        }
+    }
+}

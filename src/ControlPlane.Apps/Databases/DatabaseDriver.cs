@@ -1,0 +1,232 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Rules;
+using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Locking;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Client;
+using ControlPlane.Databases.Engines;
+using ControlPlane.Databases.Objects;
+using ControlPlane.Databases.Planning;
+using ControlPlane.Databases.Running;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Databases;
+
+/// <summary>
+/// Requests an operation from the controller, and follows it. Where the cluster or the caller's role lacks the kind, it
+/// runs the same planner itself (ADR 244).
+/// </summary>
+internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, CancellationToken stop)
+{
+    private static readonly WriteQuery Query = new("controlplane-deploy");
+
+    // A normal start passes through several states that are not worth a line.
+    private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(15);
+
+    private readonly HashSet<string> _printed = [];
+    private (string? Reason, TimeSpan Since) _wait = (null, TimeProvider.System.GetUptime());
+
+    private AppStore Store => context.Store;
+
+    /// <summary>Returns null also if the cluster lacks the kind, or the caller may not read it.</summary>
+    public static async Task<DatabaseServer?> FindAsync(AppStore store, string name, CancellationToken stop)
+    {
+        try
+        {
+            return await store.Client.FindAsync<DatabaseServer>(store.Namespace, name, stop);
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Whether a manifest has the settings, and not an Appfile.</summary>
+    public static bool IsStandalone(DatabaseServer? server) =>
+        server is not null && server.Metadata.Labels?.ContainsKey(AppLabels.App) != true;
+
+    /// <summary>Stores the settings of an Appfile. Returns null if no controller will apply them.</summary>
+    public static async Task<ResourceObject?> TryDeclareAsync(
+        AppStore store, DatabaseObjects database, bool isDryRun, CancellationToken stop)
+    {
+        var key = store.KeyOf(DatabaseServer.Resource, database.Name);
+        try
+        {
+            return await store.WriteAsync(key, WithSettings, stop, isDryRun).OrNullIfNotFound();
+        }
+        catch (ApiException unavailable) when (unavailable.Status.Code == 403)
+        {
+            return null;
+        }
+
+        JsonObject WithSettings(JsonObject? stored)
+        {
+            var spec = SpecOf(database.Spec with { Request = NewApply() });
+            spec.Restore("clients", stored.Object("spec") ?? []);
+            spec.Restore("deletionPolicy", stored.Object("spec") ?? []);
+            var server = stored ?? database.NewObject(DatabaseServer.Resource, database.Name);
+            server["spec"] = spec;
+            return server;
+        }
+    }
+
+    public async Task ApplyAsync(DatabaseObjects database)
+    {
+        var declared = await TryDeclareAsync(Store, database, isDryRun: false, stop);
+        var result = await (declared is null ? RunLocallyAsync(database, NewApply()) : FollowAsync(declared));
+        Report(database, result);
+    }
+
+    /// <param name="database">For an upgrade or its undo, with the wanted version and image.</param>
+    public async Task RunAsync(DatabaseObjects database, DatabaseRequest request)
+    {
+        var requested = await TryRequestAsync(database, request);
+        Report(database, await (requested is null ? RunLocallyAsync(database, request) : FollowAsync(requested)));
+    }
+
+    private static DatabaseRequest NewApply() =>
+        new() { Action = DatabaseAction.Apply, Token = DatabaseRunner.NewToken(16) };
+
+    private static JsonObject SpecOf(DatabaseServerSpec spec) =>
+        JsonSerializer.SerializeToNode(new() { Spec = spec }, DatabaseServer.TypeInfo).Object("spec")!.Copy();
+
+    // A request that is stored would also run after the command has given up, so it is made only when it can start.
+    private async Task<ResourceObject?> TryRequestAsync(DatabaseObjects database, DatabaseRequest request)
+    {
+        while (await FindAsync(Store, database.Name, stop) is { } server)
+        {
+            var status = server.Status;
+            if (status.ObservedGeneration != server.Metadata.Generation || status.Operation?.IsExclusive == true)
+            {
+                if (await PauseAsync(database.Engine.Name, "an earlier operation")) continue;
+                throw new UserException($"{TimeoutMessage()}; see `controlplane get databaseservers`");
+            }
+
+            var spec = server.Spec with { Request = request with { Token = status.RequestToken } };
+            if (request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade)
+            {
+                spec = spec with { Version = database.Version, Image = database.Spec.Image };
+            }
+
+            try
+            {
+                var document = (await Store.Client.GetAsync(server.ToKey(), stop)).ToDocument();
+                document.Metadata()["resourceVersion"] = server.Metadata.ResourceVersion;
+                document["spec"] = SpecOf(spec);
+                return await Store.Client.UpdateAsync(server.ToKey(), null, JsonBytes.Of(document), Query, stop);
+            }
+            catch (ApiException raced) when (raced.IsConflict)
+            {
+                await held.KeepAsync(stop);
+            }
+            catch (ApiException denied) when (denied.Status.Code == 403 && request.BackupNamespace is null)
+            {
+                break;
+            }
+        }
+
+        return null;
+    }
+
+    private async Task<DatabaseOperation> FollowAsync(ResourceObject requested)
+    {
+        var wanted = requested.As<DatabaseServer>();
+        var engine = wanted.Spec.Engine;
+        var token = wanted.Spec.Request!.Token;
+        while (true)
+        {
+            var server = (await Store.Client.GetAsync(requested.Key, stop)).As<DatabaseServer>();
+            var status = server.Status;
+            if (status.LastOperation is { } last && last.Request.Token == token) return last;
+            var own = status.Operation?.Request.Token == token ? status.Operation : null;
+            if (own is null && server.Spec.Request?.Token != token)
+            {
+                throw new UserException($"another change has replaced this one of {engine}; check it, and try again");
+            }
+
+            if (own is not null) PrintNotes(engine, own);
+            if (await PauseAsync(engine, own is null ? "the controller" : own.WaitingFor)) continue;
+            throw new UserException($"{engine} failed: {TimeoutMessage()}", "The cluster continues; see `controlplane "
+                + $"get databaseservers -n {Store.Namespace}`.");
+        }
+    }
+
+    private async Task<DatabaseOperation> RunLocallyAsync(DatabaseObjects database, DatabaseRequest request)
+    {
+        await held.PauseDatabaseControllerAsync(stop);
+        var engine = database.Engine.Name;
+        var runner = new DatabaseRunner(Store.Client, context.Tools is null ? null : ExecAsync, TimeProvider.System);
+
+        // With the lock's UID, the cluster reverts a template for a client that is killed.
+        var outcome = new StepOutcome(DatabasePlanner.Begin(request, held.Uid));
+        while (!outcome.HasEnded)
+        {
+            await held.KeepAsync(stop);
+            var world = await runner.ReadAsync(database, outcome.Operation, null, stop);
+            var running = runner.RunAsync(world, DatabasePlanner.Next(world), stop);
+            await held.KeepDuringAsync(running, stop);
+            outcome = await running;
+            PrintNotes(engine, outcome.Operation);
+            if (!outcome.IsWaiting || await PauseAsync(engine, outcome.Operation.WaitingFor)) continue;
+            outcome = DatabaseRunner.Abort(outcome.Operation, $"{engine} failed: {TimeoutMessage()}");
+        }
+
+        await held.ResumeDatabaseControllerAsync(stop);
+        return outcome.Operation;
+    }
+
+    private async Task<string?> ExecAsync(Pod pod, string[] command, CancellationToken timeout)
+    {
+        try
+        {
+            var code = await context.Tools!.ExecAsync(
+                pod.Metadata.Name, DatabaseEngine.Postgres.Name, command, timeout);
+            return code == 0 ? null : $"the command in pod/{pod.Metadata.Name} exited with {code}";
+        }
+        catch (Exception failure) when (failure is UserException or ApiException)
+        {
+            return failure.Message;
+        }
+    }
+
+    /// <returns>False once one wait has exceeded the timeout. The copy of a volume has none.</returns>
+    private async Task<bool> PauseAsync(string engine, string? reason)
+    {
+        var now = TimeProvider.System.GetUptime();
+        if (reason != _wait.Reason) _wait = (reason, now);
+        var isCopy = reason?.StartsWith("volumerestore/", StringComparison.Ordinal) == true;
+        if (reason is not null && (isCopy || now - _wait.Since > QuietPeriod) && _printed.Add(reason))
+        {
+            context.Error.WriteLine($"{engine}: waiting for {reason}");
+        }
+
+        await held.KeepAsync(stop);
+        await Task.Delay(ProcessFollower.PollInterval * 2, TimeProvider.System, stop);
+        return isCopy || now - _wait.Since < context.Timeout;
+    }
+
+    private string TimeoutMessage() =>
+        $"--timeout {Durations.Exact(context.Timeout)} has passed, and it waits for {_wait.Reason ?? "a pod"}";
+
+    private void PrintNotes(string engine, DatabaseOperation operation) =>
+        context.Out.WriteLines([.. operation.Notes.Where(_printed.Add).Select(note => $"{engine}: {note}")]);
+
+    private void Report(DatabaseObjects database, DatabaseOperation result)
+    {
+        PrintNotes(database.Engine.Name, result);
+        if (result.Failure?.Split('\n') is [var summary, .. var details]) throw new UserException(summary, details);
+        if (!result.Notes.IsEmpty) context.Out.WriteLine($"{database.Engine.Name}: ready");
+        if (result.AwaitsCopies != false) return;
+        context.Error.WriteLine("warning: writes wait until member b or c has copied the data; see `controlplane app "
+            + "status`. For each whose node or disk is lost, run: "
+            + database.Members.RebuildCommandOf("MEMBER --discard"));
+    }
+}

@@ -1,3 +1,0 @@
-#!/bin/sh -e
-# Deletes what a failed import with the ID $1 has loaded.
-sql -c 'set client_min_messages = warning' -c "drop database if exists app_import_$1 with (force)"

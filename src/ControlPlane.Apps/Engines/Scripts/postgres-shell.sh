@@ -1,3 +1,0 @@
-#!/bin/sh -e
-# The arguments are the user's.
-exec psql "$@"

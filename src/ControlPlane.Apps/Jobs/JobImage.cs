@@ -1,0 +1,102 @@
+using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Apps.Builds;
+using ControlPlane.Apps.Planning;
+using ControlPlane.Apps.Recipes;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Sources;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Cli;
+using ControlPlane.Images;
+using ControlPlane.Images.Publishing;
+using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Jobs;
+
+/// <summary>The image that a job's tasks run.</summary>
+/// <param name="Name">With a digest, so that neither an edit nor a moved tag changes waiting work.</param>
+internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserId)
+{
+    /// <summary>Names the repository, the build's pod and its cache, which a namespace's jobs share.</summary>
+    public const string BuildName = "job-run";
+
+    /// <summary>Whether the user can write to the image's <c>$HOME</c>.</summary>
+    public bool HasHome { get; private init; }
+
+    /// <inheritdoc cref="AppVersion.Launcher"/>
+    public string[] Launcher { get; private init; } = [];
+
+    /// <inheritdoc cref="DeployFlags.Dependencies"/>
+    public string? Dependencies { get; private init; }
+
+    /// <param name="known">See <see cref="AppImageBuilder.KnownDependencies"/>.</param>
+    public static async Task<JobImage> PrepareAsync(
+        JobRequest job, Cluster cluster, Terminal terminal, IReadOnlyList<string> known, CancellationToken stop)
+    {
+        var mirrors = ImagePush.ParseMirrors(job.Registries);
+        using var publisher = await ImagePush.NewPublisherAsync(cluster, mirrors, terminal, stop);
+        var request = new DeployRequest(job.Directory)
+        {
+            From = job.From,
+            Image = job.Image,
+            Command = string.Join(' ', job.Command),
+            Timeout = job.BuildTimeout,
+            Rebuilds = job.Rebuilds,
+            OmitsGenerated = true,
+        };
+        var (processes, settings) = AppDefinition.Read(request);
+        if (job.Image is { } given && !DeployPlanner.IsArchive(given))
+        {
+            var pinned = await PinAsync(publisher, ImagePush.ParseName("--image", given), terminal, stop);
+            return new($"{pinned}", settings.UserId ?? AppBuild.DefaultUserId);
+        }
+
+        var files = job.Image is null ? await FileSelection.SelectAsync(request, stop) : new([], []);
+        var plan = new DeployPlanner(request, new Project(job.Directory, files.Paths), processes, settings).Plan();
+        terminal.Error.WriteLines(plan.Warnings.Concat(files.Warnings).Select(warning => $"warning: {warning}"));
+        var target = ImagePush.ParseName("--namespace", $"{ImageTag.RegistryHost}/{cluster.Namespace}/{BuildName}");
+        var store = new AppStore(cluster.Client, cluster.Namespace, BuildName);
+        var session = new AppSession(cluster, store, terminal, job.BuildTimeout);
+        var app = new AppVersion(BuildName, cluster.Namespace, $"{target}", plan.Processes, Port: 0)
+        {
+            Flags = plan.Flags,
+            Settings = settings,
+            UserId = settings.UserId,
+        };
+        using var builder = new AppImageBuilder(request, session, publisher, target, hasDefaultPort: false)
+        {
+            KnownDependencies = known,
+        };
+        var (_, buildAsync) = await builder.PrepareAsync(plan, files.Paths, app, current: null, stop);
+        var built = await buildAsync();
+        await builder.PushAsync(built.Image, stop);
+        return new(built.App.Image, built.App.UserId ?? AppBuild.DefaultUserId)
+        {
+            Launcher = built.App.Launcher,
+            HasHome = built.App.UserId is not null,
+            Dependencies = built.App.Flags.GetValueOrDefault(DeployFlags.Dependencies),
+        };
+    }
+
+    // The image is not copied: one with CUDA would fill the cluster's registry.
+    private static async Task<ImageReference> PinAsync(
+        ImagePublisher publisher, ImageReference name, Terminal terminal, CancellationToken stop)
+    {
+        try
+        {
+            return name.Digest is null ? await publisher.PinAsync(name, stop) : name;
+        }
+        catch (IOException failure) when (failure.InnerException is RegistryException cause)
+        {
+            if (cause.Failure == RegistryFailure.Rejected)
+            {
+                throw new UserException($"{failure.Message}; check the name, log in, or give --image a digest");
+            }
+
+            // The nodes may have a mirror, or the image itself.
+            terminal.Error.WriteLine($"warning: tasks get whatever the tag names when they start: {failure.Message}");
+            return name;
+        }
+    }
+}

@@ -1,0 +1,135 @@
+using System.Security.Cryptography;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Cli;
+using ControlPlane.Client;
+using ControlPlane.Health.Jobs;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Jobs;
+
+/// <summary>Starts, retries, cancels and deletes jobs. Each method returns the exit code.</summary>
+internal sealed class JobLauncher(Cluster cluster, Terminal terminal)
+{
+    private readonly JobStore _store = new(cluster.Client, cluster.Namespace);
+
+    public async Task<int> RunAsync(JobRequest request, CancellationToken stop)
+    {
+        var name = request.Name ?? NewName(request.Directory);
+        var earlier = await cluster.Client.ListAsync<Job>(_store.QueryOf(null), stop);
+        if (request.OutputFormat is null)
+        {
+            if (earlier.Exists(job => JobMarkers.NameOf(job.Metadata) == name))
+            {
+                throw new UserException(
+                    $"the job \"{name}\" exists; choose another --name, or run `controlplane job delete {name}`");
+            }
+
+            var draft = JobManifest.Of(request, name, new JobImage(JobImage.BuildName));
+            await cluster.Client.CreateAsync<Job>(cluster.Namespace, draft, stop, new WriteQuery(DryRun: true));
+        }
+
+        await JobPreflight.CheckAsync(request, _store, terminal.Error, stop);
+        await using var ports = new PortForwarder(cluster, terminal);
+        foreach (var port in request.Ports) ports.Listen(port);
+        var known = earlier.OrderByDescending(job => job.Metadata.CreationTimestamp)
+            .Select(job => job.Metadata.Annotations?.GetValueOrDefault(JobMarkers.Dependencies)).OfType<string>();
+        var image = await JobImage.PrepareAsync(request, cluster, terminal.OnlyErrors(), [.. known], stop);
+        var document = JobManifest.Of(request, name, image);
+        if (request.OutputFormat is { } format) return Print(document, format);
+        await _store.SubmitAsync(document, stop);
+        var watcher = new JobWatcher(cluster, terminal, name)
+        {
+            Ports = ports,
+            Attaches = request.IsInteractive,
+            HasTty = request.HasTty,
+        };
+        terminal.Error.WriteLine($"Submitted job {name}");
+        return request.IsDetached ? watcher.Detach() : await watcher.FollowAsync(stop);
+    }
+
+    public async Task<int> RetryAsync(string name, bool isDetached, CancellationToken stop)
+    {
+        var job = await _store.GetAsync(name, stop);
+        RequireFinished(job);
+        var results = await JobResults.ListAsync(cluster, job, stop);
+        var indexes = job.Unfinished;
+        if (results.Missing.Count > 0 && results.Errors.Count > 0)
+        {
+            terminal.Error.WriteLines(results.Errors.Select(error => $"warning: {error}"));
+            terminal.Error.WriteLine($"warning: the results of tasks {results.Missing} may be there; they are run "
+                + "again only once such a node is fenced or deleted");
+        }
+        else
+        {
+            indexes = indexes.Union(results.Missing);
+        }
+
+        if (indexes.Count == 0) throw new UserException($"job {name} has no failed task and no lost result to retry");
+        if (job.IsGang) indexes = job.Indexes;
+        var stored = await cluster.Client.GetAsync(job.Latest.ToKey(), stop);
+        await _store.SubmitAsync(JobManifest.RetryOf(job, stored.ToDocument(), indexes), stop);
+        terminal.Error.WriteLine($"Retrying tasks {indexes} of job {name}");
+        var watcher = new JobWatcher(cluster, terminal, name);
+        return isDetached ? watcher.Detach() : await watcher.FollowAsync(stop);
+    }
+
+    public async Task<int> CancelAsync(string name, CancellationToken stop)
+    {
+        var job = (await _store.GetAsync(name, stop)).Latest;
+        var wasFinished = job.IsFinished;
+        if (!wasFinished) job = await _store.CancelAsync(job, stop);
+        if (!job.IsFinished)
+        {
+            throw new UserException($"job {name} is canceled, but a task has not stopped; its node may be down");
+        }
+
+        if (wasFinished || job.IsComplete) terminal.Out.WriteLine($"Job {name} had already finished");
+        else terminal.Out.WriteLine($"Canceled job {name}; its logs and results stay");
+        return ExitCode.Success;
+    }
+
+    public async Task<int> DeleteAsync(string name, CancellationToken stop)
+    {
+        var job = (await _store.ListAsync(name, stop)).FirstOrDefault();
+        if (job is { IsCanceled: false }) RequireFinished(job);
+        foreach (var attempt in job?.Attempts ?? []) await _store.DeleteAsync(attempt, stop);
+
+        // Also without the job, which kubectl may have deleted.
+        var errors = await JobResults.DeleteOrphansAsync(cluster, stop);
+        terminal.Error.WriteLines(errors.Select(error => $"warning: results may stay until they expire: {error}"));
+        if (job is null) throw _store.NotFound(name);
+        if (!job.Latest.IsFinished)
+        {
+            terminal.Error.WriteLine("warning: a task has not stopped; its result stays until the next `job delete`");
+        }
+
+        terminal.Out.WriteLine($"Deleted job {name} and its results");
+        return ExitCode.Success;
+    }
+
+    private static void RequireFinished(SubmittedJob job)
+    {
+        if (job.Latest.IsFinished) return;
+        throw new UserException($"job {job.Name} has not finished; wait, or run `controlplane job cancel {job.Name}`");
+    }
+
+    private static string NewName(string directory)
+    {
+        var suffix = RandomNumberGenerator.GetString("bcdfghjklmnpqrstvwxz2456789", 5);
+        var name = $"{AppName.OfDirectory(directory)}-{suffix}";
+        return AppName.IsValid(name) ? name : $"job-{suffix}";
+    }
+
+    private int Print(JsonObject job, string format)
+    {
+        var objects = new JsonArray([.. JobManifest.CompanionsOf(job).Select(one => one.Document), job]);
+        foreach (var item in objects) item!["metadata"]!["namespace"] = cluster.Namespace;
+        var list = new JsonObject { ["apiVersion"] = "v1", ["kind"] = "List", ["items"] = objects };
+        if (format == "json") terminal.Out.WriteJson(list);
+        else terminal.WriteYaml(objects);
+        return ExitCode.Success;
+    }
+}

@@ -1,0 +1,121 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client;
+using ControlPlane.Health.Jobs;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Jobs;
+
+/// <summary>Reads and writes a namespace's jobs, with the caller's permissions.</summary>
+internal sealed record JobStore(IResourceClient Client, string Namespace)
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan ControllerTimeout = TimeSpan.FromMinutes(1);
+
+    /// <summary>Selects the events about pods that a quota or a policy has rejected.</summary>
+    public ListQuery FailedCreates => new(Namespace, null, "reason=FailedCreate");
+
+    /// <summary>Selects the Jobs or pods of one job, or of all.</summary>
+    public ListQuery QueryOf(string? name) =>
+        new(Namespace, name is null ? JobMarkers.NameLabel : $"{JobMarkers.NameLabel}={name}");
+
+    public async Task<List<SubmittedJob>> ListAsync(string? name, CancellationToken stop)
+    {
+        var jobs = await Client.ListAsync<Job>(QueryOf(name), stop);
+        return SubmittedJob.Group(jobs, await Client.ListAsync<Pod>(QueryOf(name), stop));
+    }
+
+    public async Task<SubmittedJob> GetAsync(string name, CancellationToken stop) =>
+        (await ListAsync(name, stop)).FirstOrDefault() ?? throw NotFound(name);
+
+    public UserException NotFound(string name) =>
+        new($"there is no job \"{name}\" in the namespace \"{Namespace}\"; see `controlplane job list`");
+
+    /// <summary>Returns null if the object does not exist, or the user may not read it.</summary>
+    public async Task<JsonObject?> FindVisibleAsync(ResourceKey key, CancellationToken stop)
+    {
+        try
+        {
+            return (await Client.FindAsync(key, stop))?.ToDocument();
+        }
+        catch (ApiException hidden) when (hidden.Status.Code == 403)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns the pool's amounts, or null if the user cannot see them.</summary>
+    public async Task<JsonObject?> FindPoolAsync(CancellationToken stop) =>
+        (await FindVisibleAsync(new(Queue.Resource, null, Queue.DefaultName), stop)).Object("status", "pool");
+
+    /// <summary>Creates a Job and its companions. No pod starts unless all of them exist.</summary>
+    public async Task SubmitAsync(JsonObject document, CancellationToken stop)
+    {
+        var companions = JobManifest.CompanionsOf(document);
+        var skips = document.At("metadata", "annotations", JobMarkers.SkippedIndexes) is not null;
+        var isStaged = skips || companions.Count > 0;
+        document.ObjectOrNew("spec")["suspend"] = isStaged;
+
+        // Not interrupted, because the user would not know whether the job exists.
+        stop.ThrowIfCancellationRequested();
+        var job = await Client.CreateAsync<Job>(Namespace, document, CancellationToken.None);
+        if (!isStaged) return;
+        try
+        {
+            foreach (var (resource, companion) in companions)
+            {
+                companion.Metadata()["ownerReferences"] = new JsonArray(ReferenceTo(job));
+                await Client.CreateAsync(resource, Namespace, JsonBytes.Of(companion), WriteQuery.Default, stop);
+            }
+
+            if (skips) await RequireSkippingAsync(job, stop);
+            var resume = new JsonObject { ["spec"] = new JsonObject { ["suspend"] = false } };
+            await Client.MergePatchAsync(job.ToKey(), resume, stop);
+        }
+        catch
+        {
+            using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(10));
+            await DeleteAsync(job, limit.Token);
+            throw;
+        }
+    }
+
+    /// <summary>Makes the Job fail, which unlike a deletion keeps its record, and waits for its pods.</summary>
+    /// <returns>The Job, which is unfinished if a pod has not stopped in time.</returns>
+    public async Task<Job> CancelAsync(Job job, CancellationToken stop)
+    {
+        var patch = new JsonObject { ["spec"] = new JsonObject { ["suspend"] = false, ["activeDeadlineSeconds"] = 1 } };
+        patch.Metadata()["annotations"] = new JsonObject { [JobMarkers.Canceled] = "true" };
+        await Client.MergePatchAsync(job.ToKey(), patch, stop);
+        return await WaitAsync(job, now => now.IsFinished, stop);
+    }
+
+    public Task DeleteAsync(Job job, CancellationToken stop) => Client.DeleteIfExistsAsync(
+        job.ToKey(), new DeleteQuery(DeletePropagation.Background, Uid: job.Metadata.Uid), stop);
+
+    private static JsonObject ReferenceTo(Job job) => new()
+    {
+        ["apiVersion"] = Job.Resource.Kind.ApiVersion,
+        ["kind"] = Job.Resource.Kind.Kind,
+        ["name"] = job.Metadata.Name,
+        ["uid"] = job.Metadata.Uid,
+    };
+
+    // A leader of an earlier release would run every index.
+    private async Task RequireSkippingAsync(Job job, CancellationToken stop)
+    {
+        var synced = await WaitAsync(job, now => now.Status.Conditions.Length > 0, stop);
+        if (synced.Status.Succeeded > 0) return;
+        throw new UserException("the cluster has not accepted the choice of indexes; upgrade its servers to 0.6");
+    }
+
+    private Task<Job> WaitAsync(Job job, Func<Job, bool> isDone, CancellationToken stop) => Poll.UntilAsync(
+        () => Client.GetAsync<Job>(Namespace, job.Metadata.Name, stop), isDone, PollInterval, ControllerTimeout,
+        TimeProvider.System, stop);
+}

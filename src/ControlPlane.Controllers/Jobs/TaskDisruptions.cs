@@ -1,0 +1,48 @@
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Controllers.Jobs;
+
+/// <summary>Corrects the outcomes of the pods of <c>job run</c> whose exit code hides a disruption.</summary>
+internal static class TaskDisruptions
+{
+    private const string Disruption = "DisruptionTarget", PeerDisrupted = "PeerDisrupted";
+
+    /// <summary>Returns the pods as the Job counts them. The changes are never stored.</summary>
+    public static List<Pod> Apply(Job job, List<Pod> pods)
+    {
+        if (JobMarkers.NameOf(job.Metadata) is null) return pods;
+        var corrected = pods.ConvertAll(
+            pod => JobMarkers.WasLost(pod) ? WithDisruption(pod, "HostRebooted") : WithoutFalseSuccess(pod));
+        if (job.Spec.Template.Spec.SchedulingGroup is null) return corrected;
+        var disruptedAt = pods.Select(pod => pod.Status.Conditions.Find(Disruption))
+            .Where(condition => condition is { IsTrue: true, Reason: not GangStop.MemberLost })
+            .Max(condition => condition!.LastTransitionTime);
+        var runs = pods.ToLookup(JobMarkers.IndexOf, JobPods.IgnoredFailureCountOf);
+        return corrected.ConvertAll(pod => IsCausedByPeer(pod) ? WithDisruption(pod, PeerDisrupted) : pod);
+
+        // A rank crashes when its connection to an evicted peer breaks, which can be before the scheduler stops it.
+        // Once that peer's pod is gone, the rank's replacement shows the decision.
+        bool IsCausedByPeer(Pod pod)
+        {
+            if (pod.Status.Phase != PodPhase.Failed || pod.Status.Conditions.IsTrue(Disruption)) return false;
+            return disruptedAt >= pod.Status.StartTime
+                || runs[JobMarkers.IndexOf(pod)].Max() > JobPods.IgnoredFailureCountOf(pod);
+        }
+    }
+
+    public static bool HasLostPeer(Pod pod) => pod.Status.Conditions.Find(Disruption)?.Reason == PeerDisrupted;
+
+    // A task that saves a checkpoint on SIGTERM usually exits with 0.
+    private static Pod WithoutFalseSuccess(Pod pod) =>
+        pod.Status.Phase == PodPhase.Succeeded && pod.Status.Conditions.IsTrue(Disruption)
+            ? pod with { Status = pod.Status with { Phase = PodPhase.Failed } }
+            : pod;
+
+    private static Pod WithDisruption(Pod pod, string reason)
+    {
+        var condition = new Condition { Type = Disruption, Status = "True", Reason = reason };
+        return pod with { Status = pod.Status with { Conditions = pod.Status.Conditions.Set(condition) } };
+    }
+}

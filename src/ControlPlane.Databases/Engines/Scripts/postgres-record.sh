@@ -1,0 +1,3 @@
+#!/bin/sh -e
+# Records how the running image sorts text, before a restart can change it.
+check_collations

@@ -1,0 +1,118 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Databases.Objects;
+using static ControlPlane.Databases.Planning.CommonSteps;
+using static ControlPlane.Databases.Planning.DatabaseStep;
+
+namespace ControlPlane.Databases.Planning;
+
+/// <summary>Creates, grows and labels the claims, and keeps a server from starting on the wrong data.</summary>
+internal static class ClaimSteps
+{
+    private const string First = DatabaseMembers.First;
+
+    public static DatabaseStep? RequireData(DatabaseWorld world)
+    {
+        var hasCopies = DatabaseMembers.Added.Any(member => HasData(world.ClaimOf(member)));
+        if (hasCopies && world.SetOf(First) is null && (world.Seed ?? world.SharedHistory) is null)
+        {
+            return new Fail($"configmap/{world.Members.ConfigName} is missing, so it is unknown which member has the "
+                + "newest data; to continue with that of member a, delete the claims of b and c");
+        }
+
+        var isShared = world.SharedHistory is not null;
+        if (world.ClaimOf(First) is not null || (hasCopies && isShared)) return null;
+        if (world.DataVersion is null && !isShared) return null;
+        return new Fail($"claim {world.Database.Claim} is missing. To start empty, and then restore a backup, first "
+            + $"run: controlplane app db destroy {world.Engine} {world.Flags} --confirm {world.Declared.App}");
+    }
+
+    public static DatabaseStep? RequireVersion(DatabaseWorld world)
+    {
+        var database = world.Database;
+        if (world.ClaimOf(First).Annotation(DatabaseAnnotations.Upgrade) is { } state)
+        {
+            return new Fail($"claim {database.Claim} is not current: an upgrade has left it {state}. To use it anyway, "
+                + $"remove its annotation {DatabaseAnnotations.Upgrade}");
+        }
+
+        if (world.Declared.Version == database.Version) return null;
+        var runsOnData = world.SetOf(First) is { } set && DatabaseTemplate.ClaimOf(set) == database.Claim;
+        return runsOnData && !world.AppliesSettings ? null : new Fail(world.Declared.MismatchWith(database.Version));
+    }
+
+    public static DatabaseStep? CreateFirst(DatabaseWorld world)
+    {
+        if (world.SharedHistory is not null) return CreateFor(world, First);
+        if (world.ClaimOf(First) is not { } claim)
+        {
+            return Create(PersistentVolumeClaim.Resource, world.Database.NewClaim());
+        }
+
+        return !claim.IsTerminating() ? null
+            : new Fail($"claim {world.Database.Claim} is being deleted; back it up while its pod still runs");
+    }
+
+    /// <summary>Gives a member an empty claim, to which it copies the primary's data.</summary>
+    public static DatabaseStep? CreateFor(DatabaseWorld world, string member)
+    {
+        if (world.ClaimOf(member) is { } stored)
+        {
+            var isLeaving = stored.IsTerminating() && world.PodOf(member) is not { IsBound: true };
+            return isLeaving ? new Wait($"the deletion of claim {world.Members.ClaimOf(member)}") : null;
+        }
+
+        var model = DatabaseMembers.All.Select(world.ClaimOf).OfType<JsonObject>().First();
+        var claim = world.Members.NewClaim(member, model);
+        if (member == First)
+        {
+            SetVersion(claim, world.Database.Version);
+            claim.Annotate(LocalVolumeAnnotations.BackupSchedule, world.Database.BackupSchedule);
+        }
+
+        return Create(PersistentVolumeClaim.Resource, claim);
+    }
+
+    public static DatabaseStep? Grow(DatabaseWorld world)
+    {
+        if (!world.AppliesSettings || world.Database.Spec.Size is not { } wanted) return null;
+        foreach (var member in DatabaseMembers.All)
+        {
+            var claim = world.ClaimOf(member);
+            if (claim.Text("status", "phase") != ClaimPhase.Bound) continue;
+            var size = claim.Text("spec", "resources", "requests", "storage");
+            if (Quantity.Parse(wanted) <= Quantity.Parse(size)) continue;
+            var resize = Edit(PersistentVolumeClaim.Resource, claim,
+                grown => grown.Object("spec", "resources", "requests")!["storage"] = wanted);
+
+            // The next attempt of a pod that fails could be minutes away.
+            var retry = world.IsUp(member) ? null : world.DeletePod(member);
+            return All(resize, retry) with { Note = $"growing from {size} to {wanted}" };
+        }
+
+        return null;
+    }
+
+    public static DatabaseStep? Label(DatabaseWorld world) => world.DataVersion is not { } version ? null
+        : Edit(PersistentVolumeClaim.Resource, world.ClaimOf(First), claim => SetVersion(claim, version));
+
+    /// <summary>A deploy sets the schedule itself, after it has seen the result of the first backup.</summary>
+    public static DatabaseStep? ScheduleBackups(DatabaseWorld world)
+    {
+        var isDeploy = world.IsOfApp && world.Request is { Action: DatabaseAction.Apply, Token: not null };
+        if (!world.AppliesSettings || isDeploy) return null;
+        return Edit(PersistentVolumeClaim.Resource, world.ClaimOf(First),
+            claim => claim.Annotate(LocalVolumeAnnotations.BackupSchedule, world.Database.BackupSchedule));
+    }
+
+    public static void SetVersion(JsonObject claim, int version) =>
+        claim.Metadata().ObjectOrNew("labels")[AppLabels.DatabaseVersion] = $"{version}";
+
+    public static bool HasData(JsonObject? claim) => claim.Text("spec", "volumeName") != "" && !claim.IsTerminating();
+}

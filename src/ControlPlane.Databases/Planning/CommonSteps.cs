@@ -1,0 +1,177 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+using ControlPlane.Databases.Engines;
+using static ControlPlane.Databases.Planning.DatabaseStep;
+
+namespace ControlPlane.Databases.Planning;
+
+/// <summary>The building blocks of the planner. A method returns null if there is nothing left to do.</summary>
+internal static class CommonSteps
+{
+    /// <summary>On a StatefulSet that an operation has scaled to 0, as opposed to a user.</summary>
+    public const string StoppedAnnotation = "controlplane.dev/database-stopped";
+
+    // A pod that takes longer is on a node that does not respond.
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
+
+    private static readonly TimeSpan SchedulingTimeout = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan MemberTimeout = TimeSpan.FromMinutes(2);
+
+    public static JsonObject Copy(this JsonObject document) => document.DeepClone().AsObject();
+
+    public static string? Annotation(this JsonObject? document, string name) =>
+        document.TextOrNull("metadata", "annotations", name);
+
+    /// <param name="value">Null removes it.</param>
+    public static void Annotate(this JsonObject document, string name, string? value)
+    {
+        if (value is null) document.Object("metadata", "annotations")?.Remove(name);
+        else document.Metadata().ObjectOrNew("annotations")[name] = value;
+    }
+
+    public static bool IsTerminating(this JsonObject? item) => item.At("metadata", "deletionTimestamp") is not null;
+
+    public static DatabaseStep? FirstStep<T>(this IEnumerable<T> items, Func<T, DatabaseStep?> plan) =>
+        items.Select(plan).FirstOrDefault(step => step is not null);
+
+    public static DatabaseStep All(params IEnumerable<DatabaseStep?> steps) =>
+        new Batch([.. steps.OfType<DatabaseStep>()]);
+
+    public static DatabaseStep Create(ResourceDescriptor resource, JsonObject document) =>
+        new Write(Verb.Create, resource, document);
+
+    /// <param name="stored">May be null.</param>
+    public static DatabaseStep? Edit(ResourceDescriptor resource, JsonObject? stored, Action<JsonObject> change)
+    {
+        if (stored?.Copy() is not { } wanted) return null;
+        change(wanted);
+        return JsonNode.DeepEquals(stored, wanted) ? null : new Write(Verb.Update, resource, wanted);
+    }
+
+    public static DatabaseStep? Delete(ResourceDescriptor resource, JsonObject? stored) =>
+        stored is null || stored.IsTerminating() ? null : new Write(Verb.Delete, resource, stored);
+
+    /// <summary>Has the garbage collector delete an object with the DatabaseServer, if there is one.</summary>
+    /// <param name="document">Modified and returned.</param>
+    public static JsonObject Own(this DatabaseWorld world, JsonObject document)
+    {
+        if (world.Server?.Metadata is not { } owner) return document;
+        var owners = (document.Metadata()["ownerReferences"] ??= new JsonArray()).AsArray();
+        if (owners.Any(one => one.Text("uid") == owner.Uid)) return document;
+        var kind = DatabaseServer.Resource.Kind;
+        owners.RemoveAll(one => one.Text("kind") == kind.Kind);
+        owners.Add((JsonNode)new JsonObject
+        {
+            ["apiVersion"] = kind.ApiVersion,
+            ["kind"] = kind.Kind,
+            ["name"] = owner.Name,
+            ["uid"] = owner.Uid,
+        });
+        return document;
+    }
+
+    public static DatabaseStep Enter(this DatabaseWorld world, string stage, string? subject = null) =>
+        new Save(world.Operation with { Stage = stage, Subject = subject ?? world.Operation.Subject });
+
+    /// <param name="reason">Must stay the same while the wait lasts.</param>
+    public static DatabaseStep WaitAtMost(
+        this DatabaseWorld world, string reason, TimeSpan timeout, DatabaseStep then) =>
+        world.Operation.WaitingFor == reason && world.Now - world.Operation.WaitingSince > timeout
+            ? then : new Wait(reason);
+
+    public static DatabaseStep? DeletePod(this DatabaseWorld world, string member) =>
+        Delete(Pod.Resource, world.Snapshot.Find(Pod.Resource, world.PodNameOf(member)));
+
+    /// <summary>Also on a lost node: the pod's token ends with it, so its Patroni can no longer take part.</summary>
+    public static DatabaseStep? RemovePod(this DatabaseWorld world, string member)
+    {
+        var name = world.PodNameOf(member);
+        if (world.Snapshot.Find(Pod.Resource, name) is not { } pod) return null;
+        return world.DeletePod(member)
+            ?? world.WaitAtMost($"pod/{name} to stop", StopTimeout, new Write(Verb.ForceDelete, Pod.Resource, pod));
+    }
+
+    public static DatabaseStep? Stop(this DatabaseWorld world, string member)
+    {
+        var scale = Edit(StatefulSet.Resource, world.SetOf(member), set =>
+        {
+            set["spec"]!["replicas"] = 0;
+            set.Annotate(StoppedAnnotation, "true");
+        });
+        return scale ?? world.AwaitObserved(member) ?? world.RemovePod(member);
+    }
+
+    public static DatabaseStep? AwaitObserved(this DatabaseWorld world, string member) =>
+        world.SetOf(member) is null || world.IsObserved(member) ? null : new Wait("the controller of StatefulSets");
+
+    /// <summary>A pod that runs has no timeout, because it may be replaying WAL or rebuilding indexes.</summary>
+    public static DatabaseStep? AwaitStart(this DatabaseWorld world, string member)
+    {
+        if (world.IsReady(member)) return null;
+        var name = world.PodNameOf(member);
+        if (world.PodOf(member) is not null && !world.IsCurrent(member)) return new Wait($"pod/{name} to be replaced");
+        return world.AwaitPod(name);
+    }
+
+    /// <summary>Fails if the pod crashes, or gets no node.</summary>
+    public static DatabaseStep AwaitPod(this DatabaseWorld world, string name)
+    {
+        var pod = world.Snapshot.Find<Pod>(name);
+        if (pod is not { IsBound: true })
+        {
+            var cause = pod is null ? $"was not created; see `controlplane get events -n {world.Declared.Namespace}`"
+                : $"is not scheduled: {pod.Status.Conditions.Find("PodScheduled")?.Message}";
+            var failure = new Fail($"{world.Engine} failed: pod/{name} {cause}");
+            return world.WaitAtMost($"a node for pod/{name}", SchedulingTimeout, failure);
+        }
+
+        var exits = pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses).Select(FailureOf);
+        if (exits.OfType<string>().FirstOrDefault() is not { } exit) return new Wait($"pod/{name} to be ready");
+        var lacksPatroni = exit.Contains("python3: not found") || exit.Contains("No module named patroni");
+        return new Fail(!lacksPatroni ? $"{world.Engine} failed: pod/{name} {exit}"
+            : $"replicas need an image with Patroni 4; to build one, run: "
+                + $"controlplane app db image postgres {world.Flags}");
+    }
+
+    public static DatabaseStep? RequireReady(this DatabaseWorld world, string member)
+    {
+        if (world.IsReady(member)) return null;
+        var failure = new Fail($"this needs member {member} of postgres, which is not ready. Bring its node back, "
+            + $"or if its data is lost for good, run: {world.Members.RebuildCommandOf(member)}");
+        return world.PodOf(member) is { IsBound: true }
+            ? world.WaitAtMost($"member {member}", MemberTimeout, failure)
+            : world.WaitAtMost($"a node for member {member}", StopTimeout, failure);
+    }
+
+    public static DatabaseStep? AwaitPrimary(this DatabaseWorld world) =>
+        world.Primary is null ? new Wait("a primary") : null;
+
+    /// <summary>Asks the member itself and the lock, since a label can be out of date.</summary>
+    public static DatabaseStep IfHasAllRows(
+        this DatabaseWorld world, string member, DatabaseStep then, string otherwise)
+    {
+        var retry = world.WaitAtMost($"member {member} to confirm its role", StopTimeout / 2, new Fail(otherwise));
+        if (!world.IsUp(member) || world.Leader != world.PodNameOf(member)) return retry;
+        var command = DatabaseEngine.CommandOf(DatabaseMemberScripts.IsPrimary);
+        return new Exec(world.PodOf(member)!, command, then, retry) { IsQuick = true };
+    }
+
+    // A database that is recovering from a crash runs, but is not ready yet.
+    private static string? FailureOf(ContainerStatus status)
+    {
+        if (status.State.Running is not null) return null;
+        if ((status.State.Terminated ?? status.LastState.Terminated) is { } exit)
+        {
+            return exit.ExitCode == 0 ? null
+                : $"exited with code {exit.ExitCode} ({exit.Reason})\n{exit.Message}".TrimEnd();
+        }
+
+        return status.State.Waiting is { Reason: not (null or "ContainerCreating" or "PodInitializing") } waiting
+            ? $"cannot start: {waiting.Reason}: {waiting.Message}" : null;
+    }
+}

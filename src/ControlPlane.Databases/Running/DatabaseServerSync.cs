@@ -1,0 +1,134 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client;
+using ControlPlane.Databases.Objects;
+using ControlPlane.Databases.Planning;
+
+namespace ControlPlane.Databases.Running;
+
+/// <summary>Takes one step for a DatabaseServer, and stores its status. It keeps nothing between calls.</summary>
+/// <param name="clusterId">Changes when the cluster is restored from a backup.</param>
+internal sealed class DatabaseServerSync(IResourceClient client, DatabaseRunner runner, string clusterId)
+{
+    // Changes of the objects come as events. These intervals serve timeouts, and ConfigMaps, which have no handler.
+    private static readonly TimeSpan BusyInterval = TimeSpan.FromSeconds(2), IdleInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan SweepInterval = TimeSpan.FromMinutes(10);
+
+    /// <param name="name">Valid for a DatabaseServer, which need not exist.</param>
+    /// <returns>The delay before the next call, or null if only a change needs one.</returns>
+    public async Task<TimeSpan?> StepAsync(string @namespace, string name, CancellationToken stop)
+    {
+        var stored = await client.FindAsync(new ResourceKey(DatabaseServer.Resource, @namespace, name), stop);
+        var server = stored?.As<DatabaseServer>();
+        var stem = DatabaseSyntax.StemOf(name);
+        var spec = server?.Spec ?? new DatabaseServerSpec { Engine = name[(stem.Length + 1)..] };
+        var operation = server?.Status.Operation
+            ?? DatabasePlanner.Begin(new() { Action = DatabaseAction.Repair }, DatabaseRunner.NewToken(16));
+        var world = await runner.ReadAsync(new DatabaseObjects(stem, @namespace, spec), operation, server, stop);
+        if (server is { Metadata.IsBeingDeleted: true })
+        {
+            return await RunAsync(world, ServerSteps.Release(world, stored!.ToDocument(), clusterId), stop);
+        }
+
+        // Read last, so that no write of the lock's holder is taken for damage.
+        if (await IsClientActingAsync(world.Declared, stop)) return BusyInterval;
+        if (stored is not null) return await AdvanceAsync(world, stored, stop);
+        var isRetired = world.Claims.Any(claim => claim.Annotation(DatabaseAnnotations.DeleteAfter) is not null);
+        if (!isRetired) return null;
+        var sweep = ServerSteps.Sweep(world, clusterId, await IsInUseAsync(world.Declared, stop));
+        return await RunAsync(world, sweep, stop) ?? SweepInterval;
+    }
+
+    private async Task<bool> IsInUseAsync(DatabaseObjects database, CancellationToken stop)
+    {
+        var prefix = Encoding.UTF8.GetBytes($"\"{database.App}.{database.Engine.Name}-");
+        var sets = await client.ListAsync(StatefulSet.Resource, new(database.Namespace), stop);
+        var pods = await client.ListAsync(Pod.Resource, new(database.Namespace), stop);
+        return sets.Items.Concat(pods.Items).Any(item => item.Content.Span.IndexOf(prefix) >= 0);
+    }
+
+    private async Task<TimeSpan?> AdvanceAsync(DatabaseWorld world, ResourceObject stored, CancellationToken stop)
+    {
+        var progress = new ServerProgress(world, clusterId);
+        var status = progress.Begin();
+        if (status is null && ServerSteps.IsDestroyed(world))
+        {
+            var unchanged = new DeleteQuery(Uid: stored.Uid, ResourceVersion: stored.ResourceVersion);
+            await client.DeleteIfExistsAsync(stored.Key, unchanged, stop);
+            return null;
+        }
+
+        // A step that these writes have made stale fails on its precondition, and is planned again.
+        string? rejection = null;
+        var neutral = world with { Operation = new() };
+        foreach (var step in ServerSteps.Publish(world, stored.ToDocument()))
+        {
+            var outcome = await runner.RunAsync(neutral, step, stop);
+            rejection ??= outcome.Operation.Failure;
+        }
+
+        var delay = TimeSpan.Zero;
+        if (status is null && world.Server!.Status.Operation is null)
+        {
+            status = progress.Inspect();
+            if (status.Operation is null) delay = RestOf(status, world.Now);
+        }
+        else if (status is null)
+        {
+            var outcome = await runner.RunAsync(world, DatabasePlanner.Next(world), stop);
+            if (outcome.IsWaiting) delay = BusyInterval;
+            status = outcome.HasEnded ? progress.End(outcome.Operation)
+                : world.Server!.Status with { Operation = outcome.Operation };
+        }
+
+        return await TrySaveAsync(stored, progress.Describe(status, rejection), stop) ? delay : TimeSpan.Zero;
+    }
+
+    private static TimeSpan RestOf(DatabaseServerStatus status, DateTimeOffset now) =>
+        (status.RetryTime ?? status.RepairTime) is { } due && due > now ? due - now : IdleInterval;
+
+    private async Task<TimeSpan?> RunAsync(DatabaseWorld world, DatabaseStep? step, CancellationToken stop)
+    {
+        if (step is null) return null;
+        var outcome = await runner.RunAsync(world with { Operation = new() }, step, stop);
+        return outcome.Operation.Failure is { } rejection ? throw ApiErrors.BadRequest(rejection) : TimeSpan.Zero;
+    }
+
+    // The controller of releases removes an abandoned lock that has this label.
+    private async Task<bool> IsClientActingAsync(DatabaseObjects database, CancellationToken stop)
+    {
+        var key = new ResourceKey(Lease.Resource, database.Namespace, $"{database.App}.release");
+        var lease = (await client.FindAsync(key, stop))?.ToDocument();
+        return lease.At("metadata", "labels", DatabaseObjects.LockLabel) is not null
+            && lease.Annotation(DatabaseAnnotations.Delegated) is null;
+    }
+
+    private async Task<bool> TrySaveAsync(ResourceObject stored, DatabaseServerStatus status, CancellationToken stop)
+    {
+        var document = stored.ToDocument();
+        document["status"] = ToJson(status);
+        if (JsonNode.DeepEquals(document["status"], ToJson(stored.As<DatabaseServer>().Status))) return true;
+        try
+        {
+            await client.UpdateAsync(stored.Key, "status", JsonBytes.Of(document), WriteQuery.Default, stop);
+            return true;
+        }
+        catch (ApiException race) when (race.Status.Code is 404 or 409)
+        {
+            return false;
+        }
+
+        static JsonNode? ToJson(DatabaseServerStatus one) =>
+            JsonSerializer.SerializeToNode(new() { Status = one }, DatabaseServer.TypeInfo).At("status")?.DeepClone();
+    }
+}

@@ -1,0 +1,91 @@
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
+
+namespace ControlPlane.Health.Jobs;
+
+internal enum JobState
+{
+    Waiting,
+    Running,
+    Succeeded,
+    Failed,
+    Canceled,
+}
+
+/// <summary>One line of <c>job list</c>.</summary>
+internal sealed record JobRow(SubmittedJob Job, JobState State)
+{
+    public const string Gpu = "nvidia.com/gpu";
+
+    /// <summary>Its position, from 1, among the given jobs that have a task without a node.</summary>
+    public int? Place { get; private init; }
+
+    /// <summary>Until the last running task reaches its limit. Null if none runs with one.</summary>
+    public TimeSpan? TimeLeft { get; private init; }
+
+    /// <summary>What its tasks hold now.</summary>
+    public long Gpus { get; private init; }
+
+    /// <summary>Why it waits or has failed, or null.</summary>
+    public string? Message { get; private init; }
+
+    /// <param name="jobs">The jobs of one queue, oldest first.</param>
+    /// <param name="takesTurns">False if the queue has <c>order: age</c>.</param>
+    public static List<JobRow> Of(
+        IReadOnlyList<SubmittedJob> jobs, IReadOnlyList<Event> events, bool takesTurns, DateTimeOffset now)
+    {
+        var places = LineOf(jobs, takesTurns).Index()
+            .ToDictionary(entry => entry.Item.Latest.Metadata.Uid, entry => (int?)entry.Index + 1);
+        return [.. jobs.Select(RowOf)];
+
+        JobRow RowOf(SubmittedJob job)
+        {
+            var placed = job.Pods.Where(pod => pod.IsBound && !pod.IsFinished).ToList();
+            var state = StateOf(job);
+            return new(job, state)
+            {
+                Place = places.GetValueOrDefault(job.Latest.Metadata.Uid),
+                TimeLeft = placed.Max(pod => TimeLeftOf(pod, now)),
+                Gpus = placed.Sum(pod => PodTotals.Requests(pod.Spec).TryGetValue(Gpu, out var gpus) ? gpus.Value : 0),
+                Message = state switch
+                {
+                    JobState.Failed => job.FailedPods.Select(TaskMessages.FailureOf).FirstOrDefault(),
+                    JobState.Waiting or JobState.Running => TaskMessages.WaitOf(job, events, now),
+                    _ => null,
+                },
+            };
+        }
+    }
+
+    public static JobState StateOf(SubmittedJob job)
+    {
+        if (job.Latest.IsComplete) return JobState.Succeeded;
+        if (job.IsCanceled) return JobState.Canceled;
+        if (job.Latest.IsFailed) return JobState.Failed;
+        return job.Pods.Any(pod => pod.Status.Phase == PodPhase.Running) ? JobState.Running : JobState.Waiting;
+    }
+
+    private static IEnumerable<SubmittedJob> LineOf(IReadOnlyList<SubmittedJob> jobs, bool takesTurns)
+    {
+        var byUser = jobs.ToLookup(UserOf);
+        var waiting = jobs.Where(job => job.Pods.Any(IsQueued));
+        return QueueLine.Order(waiting, FirstOf, UserOf, takesTurns ? LastStartOf : null);
+
+        static string UserOf(SubmittedJob job) => job.User ?? "";
+
+        static Pod FirstOf(SubmittedJob job) => job.Pods.Where(IsQueued).MinBy(pod => pod.Metadata.CreationTimestamp)!;
+
+        DateTimeOffset? LastStartOf(string user) =>
+            byUser[user].SelectMany(job => job.Pods).Max(pod => pod.Status.StartTime);
+    }
+
+    private static bool IsQueued(Pod pod) => pod.IsAlive && !pod.IsBound;
+
+    private static TimeSpan? TimeLeftOf(Pod pod, DateTimeOffset now)
+    {
+        if (pod.Spec.ActiveDeadlineSeconds is not { } seconds || pod.Status.StartTime is not { } start) return null;
+        var end = Saturating.Add(start, Saturating.Seconds(seconds));
+        return end > now ? end - now : TimeSpan.Zero;
+    }
+}

@@ -1,0 +1,77 @@
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Rules;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Health.Jobs;
+
+/// <summary>Explains why a task has failed or waits, in the terms of <c>job run</c>. Pure.</summary>
+internal static class TaskMessages
+{
+    // A live agent has confirmed a deletion by then.
+    private static readonly TimeSpan ConfirmationTime = TimeSpan.FromSeconds(10);
+
+    /// <summary>Returns why the cluster has stopped a task that will start again, or null.</summary>
+    public static string? DisruptionOf(Pod pod)
+    {
+        if (pod.Status.Conditions.Find("DisruptionTarget") is { IsTrue: true } cause) return cause.Message ?? "evicted";
+        return JobMarkers.WasLost(pod) ? $"node {pod.Spec.NodeName} has lost it, as in a reboot" : null;
+    }
+
+    public static bool HasFailed(Pod pod) =>
+        pod.Status.Phase == PodPhase.Failed && DisruptionOf(pod) is null && !pod.Metadata.IsBeingDeleted;
+
+    public static string FailureOf(Pod pod)
+    {
+        var task = $"task {JobMarkers.IndexOf(pod)}";
+        if (pod.Status.Reason == "DeadlineExceeded")
+        {
+            var limit = Saturating.Seconds(pod.Spec.ActiveDeadlineSeconds ?? 0);
+            return $"{task} exceeded its time limit of {Durations.Exact(limit)}";
+        }
+
+        if (!string.IsNullOrEmpty(pod.Status.Message)) return $"{task} was stopped: {pod.Status.Message.Trim()}";
+        return pod.Status.ContainerStatuses.FirstOrDefault()?.State.Terminated switch
+        {
+            null => $"{task} failed",
+            { Reason: "OOMKilled" } => $"{task} ran out of memory; raise --memory",
+            { Message.Length: > 0 } end => $"{task} exited with code {end.ExitCode}: {end.Message.Trim()}",
+            var end => $"{task} exited with code {end.ExitCode}",
+        };
+    }
+
+    /// <summary>Returns what an unfinished job waits for, or null.</summary>
+    /// <param name="events">Only those with the reason <c>FailedCreate</c> matter.</param>
+    public static string? WaitOf(SubmittedJob job, IEnumerable<Event> events, DateTimeOffset now)
+    {
+        if (job.Latest.Spec.Suspend == true)
+        {
+            return "it is suspended; if its submission was interrupted, run `job cancel` and `job retry`";
+        }
+
+        var unfinished = job.Pods.Where(pod => !pod.IsFinished).OrderBy(JobMarkers.IndexOf).ToList();
+        if (unfinished.Find(pod => IsOnLostNode(pod, now)) is { } lost)
+        {
+            return $"node {lost.Spec.NodeName} does not respond; task {JobMarkers.IndexOf(lost)} waits until it "
+                + "returns, or an administrator fences or deletes it";
+        }
+
+        if (unfinished.Count > 0) return unfinished.Select(ObstacleOf).FirstOrDefault(text => text is { Length: > 0 });
+        var uid = job.Latest.Metadata.Uid;
+        return events.Where(one => one.Reason == "FailedCreate" && one.InvolvedObject.Uid == uid)
+            .MaxBy(one => one.Metadata.CreationTimestamp)?.Message;
+    }
+
+    // A task has no probes, so only the node controller makes one unready while its container is ready.
+    private static bool IsOnLostNode(Pod pod, DateTimeOffset now)
+    {
+        if (pod.Metadata.DeletionTimestamp is { } end) return pod.IsBound && now - end > ConfirmationTime;
+        return !pod.IsReady && pod.Status.Conditions.IsTrue("ContainersReady");
+    }
+
+    private static string? ObstacleOf(Pod pod) => pod.IsBound
+        ? pod.Status.ContainerStatuses.FirstOrDefault()?.State.Waiting?.Message
+        : pod.Status.Conditions.Find("PodScheduled")?.Message;
+}

@@ -1,0 +1,70 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Live;
+using ControlPlane.Cli;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Commands.Objects;
+
+/// <summary><c>controlplane status</c>: the dashboard's overview on the command line.</summary>
+internal static class StatusCommand
+{
+    public static Command Create(Terminal terminal)
+    {
+        var check = new Option<bool>("--check") { Description = "Exit with 1 if there is an outage or an error" };
+        var command = new CommandWithExamples(
+            "status", "Show what needs attention, why, and the next step. Without -n, in all that you may read.", """
+            controlplane status
+            controlplane status -n shop --check
+            """) { check };
+        var json = JsonOutput.AddTo(command);
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var @namespace = cluster.HasExplicitNamespace ? cluster.Namespace : null;
+            var response = await FetchAsync(cluster, @namespace, cancellationToken);
+            var problems = ProblemReport.Parse(response).Items;
+            if (json.IsWanted(parsed)) terminal.Out.WriteJson(JsonNode.Parse(response)!);
+            else Print(terminal.Out, problems, @namespace);
+
+            var isFailure = parsed.GetValue(check) && problems.Any(ProblemOutput.NeedsAttention);
+            return isFailure ? ExitCode.Failed : ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static void Print(TerminalWriter output, IReadOnlyList<ReportedProblem> problems, string? @namespace)
+    {
+        foreach (var problem in problems.OrderByDescending(ProblemOutput.NeedsAttention))
+        {
+            ProblemOutput.Print(output, problem);
+            output.WriteLine();
+        }
+
+        // As in the overview, what another problem explains is not counted.
+        var summary = problems.Count(one => ProblemOutput.NeedsAttention(one) && one.CausedBy is null) switch
+        {
+            0 => "No problems",
+            1 => "1 problem",
+            var count => $"{count} problems",
+        };
+        var scope = @namespace is null ? "what you may read" : $"namespace {@namespace}";
+        output.WriteLine($"{summary} in {scope}.");
+    }
+
+    private static async Task<byte[]> FetchAsync(Cluster cluster, string? @namespace, CancellationToken stop)
+    {
+        var path = $"{ProblemReport.Path}?namespace={Uri.EscapeDataString(@namespace ?? "")}";
+        try
+        {
+            return await cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop);
+        }
+        catch (ApiException absent) when (absent.IsNotFound)
+        {
+            throw new UserException("this server does not report problems; upgrade it to release 0.6, or open the "
+                + "overview with `controlplane dashboard`");
+        }
+    }
+}

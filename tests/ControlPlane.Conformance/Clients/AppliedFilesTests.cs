@@ -1,0 +1,80 @@
+using ControlPlane.Harness;
+
+namespace ControlPlane.Conformance.Clients;
+
+/// <summary>
+/// Manifest workflows with kubectl: automatic rollback of a broken version, and pruning of removed objects.
+/// </summary>
+public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServer>
+{
+    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
+
+    private const string Web = """
+        apiVersion: apps/v1
+        kind: Deployment
+        metadata:
+          name: web
+          annotations: {controlplane.dev/rollback-on-failure: "true"}
+        spec:
+          progressDeadlineSeconds: 15
+          selector: {matchLabels: {app: web}}
+          template:
+            metadata: {labels: {app: web}}
+            spec:
+              terminationGracePeriodSeconds: 1
+              containers:
+              - name: web
+                image: any
+                command: [/bin/sh, -c]
+                args: [sleep 3600]
+                readinessProbe: {exec: {command: [/bin/true]}, periodSeconds: 1, timeoutSeconds: 10}
+        """;
+
+    [Theory]
+    [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
+    public async Task A_broken_version_is_rolled_back_automatically(string version)
+    {
+        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
+        var space = "broken-" + version.Replace('.', '-');
+        await kubectl.OkAsync("create", "namespace", space);
+        async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
+        await kubectl.OkWithInputAsync(Web, "-n", space, "apply", "-f", "-");
+        // Rollback targets only a version that has been available.
+        await RunAsync("rollout", "status", "deployment/web", "--timeout=120s");
+
+        // Without a failing probe, the pod would count as available until its exit is reported.
+        var broken = Web.Replace("sleep 3600", "exit 3").Replace("/bin/true", "/bin/false");
+        await kubectl.OkWithInputAsync(broken, "-n", space, "apply", "-f", "-");
+        await Eventually.BecomesAsync(
+            () => RunAsync("describe", "deployment", "web"),
+            shown => shown.Contains("Rolled back from revision 2 to 1"), Deadline);
+        Assert.Contains(
+            "deployment/web", await RunAsync("get", "events", "--field-selector", "reason=DeploymentRollback"));
+        Assert.Equal("sleep 3600", await RunAsync(
+            "get", "deployment", "web", "-o", "jsonpath={.spec.template.spec.containers[0].args[0]}"));
+        await Eventually.BecomesAsync(
+            () => RunAsync("get", "deployment", "web"), shown => shown.Contains("1/1"), Deadline);
+        await kubectl.OkAsync("delete", "namespace", space);
+    }
+
+    [Theory]
+    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
+    public async Task Apply_prunes_objects_removed_from_the_files(string version)
+    {
+        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
+        var space = "prune-" + version.Replace('.', '-');
+        await kubectl.OkAsync("create", "namespace", space);
+        async Task<string> ApplyAsync(params string[] names) => await kubectl.OkWithInputAsync(
+            string.Join("\n---\n", names.Select(name => $$"""
+                apiVersion: v1
+                kind: ConfigMap
+                metadata:
+                  name: {{name}}
+                  labels: {team: a}
+                """)),
+            "-n", space, "apply", "--prune", "-l", "team=a", "--prune-allowlist=core/v1/ConfigMap", "-f", "-");
+        Assert.Equal("configmap/one created\nconfigmap/two created\n", await ApplyAsync("one", "two"));
+        Assert.Equal("configmap/one unchanged\nconfigmap/two pruned\n", await ApplyAsync("one"));
+        await kubectl.OkAsync("delete", "namespace", space);
+    }
+}

@@ -1,0 +1,19 @@
+<!-- Debian's repository replaces Maven Central. It has no checksums. -->
+<settings>
+  <mirrors><mirror><id>debian</id><url>file:///usr/share/maven-repo</url><mirrorOf>*</mirrorOf></mirror></mirrors>
+  <profiles>
+    <profile>
+      <activation><activeByDefault>true</activeByDefault></activation>
+      <repositories>
+        <repository>
+          <id>central</id><url>file:///</url><releases><checksumPolicy>ignore</checksumPolicy></releases>
+        </repository>
+      </repositories>
+      <pluginRepositories>
+        <pluginRepository>
+          <id>central</id><url>file:///</url><releases><checksumPolicy>ignore</checksumPolicy></releases>
+        </pluginRepository>
+      </pluginRepositories>
+    </profile>
+  </profiles>
+</settings>

@@ -1,0 +1,136 @@
+using System.Formats.Tar;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Conformance.Deploy;
+using ControlPlane.Conformance.Machines;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Devices;
+using ControlPlane.Harness.Images;
+
+namespace ControlPlane.Conformance.Jobs;
+
+/// <summary>
+/// Nodes with four mock GPUs each, and the user <c>ann</c>, who has <c>edit</c> in the restricted namespace
+/// <c>research</c>. The guide's claims are directories of this host, which all nodes see.
+/// </summary>
+internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposable
+{
+    public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
+
+    private readonly List<TestDevicePlugin> _plugins = [];
+    private readonly Dictionary<string, string> _environment = [];
+
+    public MachinePool Pool { get; init; } = new() { NodeGracePeriod = "300s" };
+
+    public JsonCluster Admin { get; private set; } = null!;
+
+    public Scratch Scratch => Pool.Scratch;
+
+    public static IEnumerable<string> GuideBlocks(string language) =>
+        Regex.Matches(Repository.Read("docs/guides/jobs.md"), $"(?s)```{language}\n(.*?)\n```")
+            .Select(match => match.Groups[1].Value);
+
+    public async Task StartAsync(int nodeCount)
+    {
+        await Pool.StartAsync([.. Enumerable.Repeat("few-results", nodeCount)]);
+        Admin = new(Pool.KubeConfig);
+        foreach (var number in Enumerable.Range(1, nodeCount))
+        {
+            var directory = Scratch[$"machine-{number}/kubelet/device-plugins"];
+            _plugins.Add(new(directory, "nvidia.com/gpu", "a", "b", "c", "d"));
+            await _plugins[^1].StartAsync();
+        }
+
+        await AddTeamAsync("research", "{}", "restricted");
+        await AddTeamAsync("shop", "{tier: production}");
+        foreach (var claim in (string[])["images", "checkpoints"])
+        {
+            Directory.CreateDirectory(Scratch[claim]).UnixFileMode = (UnixFileMode)0x1ff;
+            var text = GuideBlocks("yaml").Single().Replace("images", claim);
+            var documents = Regex.Replace(text, "nfs: .*", $"hostPath: {{path: {Scratch[claim]}}}").Split("---\n");
+            await Admin.CreateAsync("/api/v1/persistentvolumes", documents[0]);
+            await Admin.CreateAsync("/api/v1/namespaces/research/persistentvolumeclaims", documents[1]);
+        }
+
+        Directory.CreateDirectory(Scratch["model"]);
+        File.CreateSymbolicLink($"{Directory.CreateDirectory(Scratch["bin"])}/controlplane", BinaryProcess.BinaryPath);
+        _environment["PATH"] = $"{Scratch["bin"]}:{Environment.GetEnvironmentVariable("PATH")}";
+        _environment["CONTROLPLANE_REGISTRIES"] = $"docker.io=http://{Pool.RegistryAddress}";
+        _environment["KUBECONFIG"] = Scratch["ann.kubeconfig"];
+        await RunAsync("""
+            cd ..; export KUBECONFIG=kubeconfig
+            controlplane user add ann --role edit -n research; controlplane user add vic --role view -n research
+            """);
+        await Admin.UntilAsync("/apis/controlplane.dev/v1/queues/default",
+            queue => queue.Text("status", "pool", "total", "nvidia.com/gpu") == $"{4 * nodeCount}");
+    }
+
+    /// <summary>Adds the image <c>python:3</c>, whose directory <c>/wheels</c> stands in for PyPI.</summary>
+    public async Task AddPythonAsync(PythonWheel wheel)
+    {
+        var image = new DebianImage("python3", "python3-pip", "bash")
+        {
+            Variables = ["PIP_NO_INDEX=1", "PIP_FIND_LINKS=/wheels"],
+        };
+        var link = TestImage.Link(TarEntryType.SymbolicLink, "usr/bin/python", "python3");
+        Pool.Registry.Add("library/python:3", await image.BuildAsync(Scratch, TestImage.Layer(link, wheel.ToEntry())));
+    }
+
+    public async Task AddTeamAsync(string name, string queueSpec, string level = "baseline")
+    {
+        await Admin.CreateAsync("/apis/controlplane.dev/v1/queues", $"metadata: {{name: {name}}}\nspec: {queueSpec}");
+        await Admin.CreateAsync("/api/v1/namespaces", $$"""
+            metadata:
+              name: {{name}}
+              labels: {controlplane.dev/queue: {{name}}, pod-security.kubernetes.io/enforce: {{level}} }
+            """);
+    }
+
+    /// <summary>Lets production take all GPUs of a pod's node for a moment.</summary>
+    public async Task PreemptAsync(JsonObject pod)
+    {
+        var urgent = await Admin.CreateAsync("/api/v1/namespaces/shop/pods", $$"""
+            metadata: {generateName: urgent-}
+            spec:
+              restartPolicy: Never
+              nodeSelector: {kubernetes.io/hostname: {{pod.Text("spec", "nodeName")}} }
+              containers: [{name: main, image: tools, command: [id], resources: {limits: {nvidia.com/gpu: 4} } }]
+            """);
+        await Admin.UntilAsync($"/api/v1/namespaces/shop/pods/{urgent.Text("metadata", "name")}",
+            now => now.Text("status", "phase") == "Succeeded");
+    }
+
+    public async Task<JsonObject> RunningTaskAsync(string job, int index)
+    {
+        var path = "/api/v1/namespaces/research/pods?fieldSelector=status.phase=Running&labelSelector="
+            + $"controlplane.dev/job={job},batch.kubernetes.io/job-completion-index={index}";
+        return (await Admin.UntilAsync(path, list => list.Items("items").Any())).Items("items").Single();
+    }
+
+    public void Write(string file, string content) => File.WriteAllText(Scratch[file], content);
+
+    /// <summary>Runs a script as the user, in the directory <c>model</c>.</summary>
+    public async Task<Finished> RunAsync(string script, int exitCode = 0)
+    {
+        var result = await BinaryProcess.RunAsync("sh", Scratch["model"], _environment, ["-ec", script], Timeout);
+        output.WriteLine($"{DateTime.UtcNow:T} {script}: {result}");
+        Assert.Equal(exitCode, result.ExitCode);
+        return result;
+    }
+
+    public BinaryProcess Start(string command) =>
+        BinaryProcess.Start("sh", Scratch["model"], _environment, ["-c", $"exec {command}"]);
+
+    public async ValueTask DisposeAsync()
+    {
+        if (TestContext.Current.TestState?.Result == TestResult.Failed && _environment.Count > 0)
+        {
+            await RunAsync("controlplane job list && controlplane get pods -o wide | grep -v Completed || true");
+        }
+
+        Admin?.Dispose();
+        foreach (var plugin in _plugins) await plugin.DisposeAsync();
+        await Pool.DisposeAsync();
+    }
+}

@@ -1,0 +1,187 @@
+using System.Formats.Tar;
+using System.Text.Json;
+using ControlPlane.Agent.Results;
+using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Apps.Jobs;
+using ControlPlane.Apps.Planning;
+using ControlPlane.Apps.Recipes;
+using ControlPlane.Apps.Sources;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Controllers.Jobs;
+using ControlPlane.Harness;
+using ControlPlane.Harness.Images;
+using ControlPlane.Health.Jobs;
+using ControlPlane.Tests.Commands;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.Apps;
+
+public sealed class JobTests : IDisposable
+{
+    private readonly Scratch _scratch = new();
+
+    public void Dispose() => _scratch.Dispose();
+
+    [Theory]
+    [InlineData("--array 5-1")]
+    [InlineData("--array 0-2147483647")]
+    [InlineData("--array 100000")]
+    [InlineData("--array 0-3 --nodes 2")]
+    [InlineData("--parallel 2")]
+    [InlineData("--nodes 0")]
+    [InlineData("--memory 16")]
+    [InlineData("--cpus many")]
+    [InlineData("--time 0s")]
+    [InlineData("--keep 9999h")]
+    [InlineData("--env =1")]
+    [InlineData("--volume data")]
+    [InlineData("--port 70000")]
+    [InlineData("--detach -it")]
+    public async Task An_invalid_flag_is_named_before_any_request(string flags)
+    {
+        var result = await CommandRunner.RunAsync(
+            ["job", "run", .. flags.Split(' '), "--kubeconfig", _scratch["none"], "--", "true"]);
+        Assert.Equal(2, result.ExitCode);
+        Assert.Contains(flags.Split(' ')[0], result.Error);
+    }
+
+    [Theory]
+    [InlineData("torch==2.1 ; python_version > '3' # see a/b\r\nnumpy \\\r\n --hash=sha256:0", 1)]
+    [InlineData("--extra-index-url https://a.test/cu1\n-f https://a.test/\nb @ git+https://a.test/b@v1", 1)]
+    [InlineData("-r base.txt\n-r requirements.txt", 2)]
+    [InlineData("-r ../base.txt", null)]
+    [InlineData("-e .", null)]
+    [InlineData("\uFEFF-e .\r\n", null)]
+    [InlineData(".[test]", null)]
+    [InlineData("libs/mine", null)]
+    [InlineData("mine @ file:mine", null)]
+    [InlineData("mine-1-py3-none-any.whl", null)]
+    [InlineData("--no-index --find-links wheels\nmine", null)]
+    public void Only_requirements_without_local_files_are_installed_apart(string requirements, int? fileCount)
+    {
+        var project = ProjectOf(("requirements.txt", requirements), ("base.txt", "numpy"));
+        Assert.Equal(fileCount, PythonRecipe.Detect(project)!.Dependencies?.Files.Count);
+    }
+
+    [Theory]
+    [InlineData("[[package]]\nsource = { virtual = \".\" }", true)]
+    [InlineData("[[package]]\nsource = { editable = \".\" }", false)]
+    [InlineData("[[package]]\nsource = { virtual = \".\" }\n[[package]]\nsource = { directory = \"lib\" }", false)]
+    public void A_uv_project_that_is_installed_itself_gets_the_full_build(string locked, bool isApart) =>
+        Assert.Equal(isApart, PythonRecipe.Detect(ProjectOf(("uv.lock", locked)))!.Dependencies is not null);
+
+    [Fact]
+    public async Task Environments_results_and_ignored_files_stay_out_of_the_image()
+    {
+        ProjectOf((".gitignore", "*.pt"), ("a.pt", "1"), ("env/pyvenv.cfg", ""), ("0/.controlplane-result", ""));
+        var request = new DeployRequest(_scratch.DirectoryPath) { OmitsGenerated = true };
+        var files = await FileSelection.SelectAsync(request, TestContext.Current.CancellationToken);
+        Assert.Equal([".gitignore"], files.Paths);
+    }
+
+    [Theory]
+    [InlineData("../outside")]
+    [InlineData("link/outside")]
+    public void A_result_writes_nothing_outside_its_directory(string name)
+    {
+        var tar = TestImage.Layer(TestImage.Link(TarEntryType.SymbolicLink, "link", ".."), TestImage.Text(name, "x"));
+        var target = Directory.CreateDirectory(_scratch["target"]).FullName;
+        var failure = Record.Exception(() => ResultArchive.Extract(new MemoryStream(tar), target));
+        Assert.True(failure is IOException or InvalidDataException);
+        Assert.Equal([target], Directory.GetFileSystemEntries(_scratch.DirectoryPath));
+    }
+
+    [Fact]
+    public void A_result_survives_a_restart_and_blocks_only_its_namespace_until_it_expires()
+    {
+        var time = new FakeTimeProvider();
+        var store = new ResultStore(_scratch.DirectoryPath, limitBytes: 5000, time);
+        var pod = PodOf($"{Guid.NewGuid()}", 0, "spec: {volumes: [{name: output, emptyDir: {}}]}");
+        File.WriteAllText($"{Directory.CreateDirectory(store.OutputOf(pod)!).FullName}/a", "1");
+        store.Add(pod, hasSucceeded: true);
+
+        store = new(_scratch.DirectoryPath, limitBytes: 5000, time);
+        store.Load();
+        Assert.Throws<VolumeMountException>(() => store.RequireSpace(pod));
+        store.RequireSpace(pod with { Metadata = pod.Metadata with { Namespace = "other" } });
+        Assert.Null(store.Find("other", $"{store.List("team").Single()}"));
+        time.Advance(TimeSpan.FromSeconds(60));
+        Assert.Empty(store.Expired());
+        time.Advance(TimeSpan.FromSeconds(1));
+        store.Delete("team", Assert.Single(store.Expired()).Result);
+        store.RequireSpace(pod);
+    }
+
+    [Theory]
+    [InlineData("EvictionByEvictionAPI", 2, true)]
+    [InlineData("EvictionByEvictionAPI", 0, false)]
+    [InlineData("GangMemberLost", 2, false)]
+    public void A_crash_is_no_bug_if_a_peer_was_evicted_during_the_run(string reason, int hour, bool isExcused)
+    {
+        var crashed = PodOf("a", 0, "status: {phase: Failed, startTime: '2026-01-01T01:00:00Z'}");
+        var peer = PodOf("a", 1, "status: {phase: Succeeded, conditions: [{type: DisruptionTarget, status: 'True', "
+            + $"reason: {reason}, lastTransitionTime: '2026-01-01T0{hour}:00:00Z'}}]}}");
+        var counted = TaskDisruptions.Apply(JobOf("a", "ann"), [crashed, peer]);
+        Assert.Equal(isExcused, TaskDisruptions.HasLostPeer(counted[0]));
+        Assert.Equal(PodPhase.Failed, counted[1].Status.Phase);
+    }
+
+    [Theory]
+    [InlineData("ContainerStatusUnknown", "Ignore")]
+    [InlineData("OOMKilled", "Count")]
+    public void A_task_that_a_reboot_has_killed_runs_again(string reason, string action)
+    {
+        var job = JobManifest.Of(new JobRequest("/", ["true"]), "a", new JobImage("i")).Deserialize(Job.TypeInfo)!;
+        var pod = PodOf("a", 0,
+            $"status: {{phase: Failed, containerStatuses: [state: {{terminated: {{reason: {reason}}}}}]}}");
+        Assert.Equal(action, PodFailureRules.Evaluate(job.Spec, TaskDisruptions.Apply(job, [pod])[0]).Action);
+    }
+
+    [Theory]
+    [InlineData(true, "2 3 1")]
+    [InlineData(false, "1 2 3")]
+    public void A_row_has_the_place_in_line_the_time_left_and_the_GPUs(bool takesTurns, string places)
+    {
+        var running = PodOf("a", 1, """
+            spec: {nodeName: one, activeDeadlineSeconds: 90, containers: [resources: {requests: {nvidia.com/gpu: 2}}]}
+            status: {phase: Running, startTime: '1970-01-01T00:00:00Z'}
+            """);
+        var jobs = SubmittedJob.Group([JobOf("a", "ann"), JobOf("b", "ann"), JobOf("c", "bob")],
+            [running, PodOf("a", 0, ""), PodOf("b", 0, ""), PodOf("c", 0, "")]);
+        var rows = JobRow.Of(jobs, [], takesTurns, DateTimeOffset.UnixEpoch.AddSeconds(30));
+        Assert.Equal(places, string.Join(' ', rows.Select(row => row.Place)));
+        Assert.Equal([JobState.Running, JobState.Waiting, JobState.Waiting], rows.Select(row => row.State));
+        Assert.Equal(TimeSpan.FromMinutes(1), rows[0].TimeLeft);
+        Assert.Equal(2, rows[0].Gpus);
+    }
+
+    private static Job JobOf(string name, string user) => YamlDocuments.Read($$"""
+        metadata:
+          uid: {{name}}
+          labels: {controlplane.dev/job: {{name}} }
+          annotations: {controlplane.dev/submitter: {{user}} }
+        spec: {completions: 2, template: {spec: {schedulingGroup: {podGroupName: g} } } }
+        """, "job")[0].Root.Deserialize(Job.TypeInfo)!;
+
+    private static Pod PodOf(string jobUid, int index, string rest) => YamlDocuments.Read($$"""
+        metadata:
+          namespace: team
+          uid: {{Guid.NewGuid()}}
+          ownerReferences: [{controller: true, uid: {{jobUid}} }]
+          annotations: { {{JobMarkers.Index}}: '{{index}}', {{JobMarkers.KeepSeconds}}: '60'}
+        {{rest}}
+        """, "pod")[0].Root.Deserialize(Pod.TypeInfo)!;
+
+    private Project ProjectOf(params (string Name, string Content)[] files)
+    {
+        foreach (var (name, content) in files)
+        {
+            Directory.CreateDirectory(Path.GetDirectoryName(_scratch[name])!);
+            File.WriteAllText(_scratch[name], content);
+        }
+
+        return new(_scratch.DirectoryPath, [.. files.Select(file => file.Name)]);
+    }
+}

@@ -1,0 +1,229 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client;
+using ControlPlane.Databases.Objects;
+using ControlPlane.Tests.ApiServer.Writes;
+
+namespace ControlPlane.Tests.Databases;
+
+public sealed class DatabaseServerTests
+{
+    private const string Name = SimulatedPostgres.Name;
+
+    [Theory]
+    [InlineData("engine: redis", "such as orders-redis")]
+    [InlineData("version: 9", "spec.version")]
+    [InlineData("replicas: 2", "must be 1 or 3")]
+    [InlineData("memory: 512m", "at least 1M")]
+    [InlineData("backup: daily", "or never")]
+    [InlineData("extensions: ['a;b']", "spec.extensions[0]")]
+    [InlineData("parameters: {archive_mode: x}", "is reserved")]
+    [InlineData("parameters: {work_mem: \"1\\nfsync=off\"}", "one line")]
+    [InlineData("clients: [{}]", "either app or podSelector")]
+    [InlineData("clients: [{podSelector: {matchExpressions: [{key: a, operator: In}]}}]", "values")]
+    [InlineData("request: {token: a, action: Restore}", "spec.request.backup")]
+    [InlineData("request: {token: a, action: Repair}", "spec.request.action")]
+    public void An_invalid_field_is_named(string fields, string message) =>
+        Assert.Contains(message, Assert.Throws<ApiException>(() => new DatabaseRig().Apply(fields)).Message);
+
+    [Fact]
+    public async Task A_database_at_rest_has_its_URL_and_policy_and_gets_no_writes()
+    {
+        var rig = await DatabaseRig.StartAsync("cpu: 1, clients: [{app: blog}, {podSelector: {}}]");
+        var url = rig.Postgres.Find(Secret.Resource, $"{Name}-url").Text("data", "url");
+        Assert.Matches("^postgresql://app:[0-9a-f]{40}@shop-postgres.ns.svc:5432/app", DatabaseCredentials.Decode(url));
+        Assert.Contains("blog", $"{rig.Postgres.Find(NetworkPolicyView.Resource, $"{Name}-clients")}");
+        var writes = rig.Api.AttemptedWrites.Count;
+        await rig.SettleAsync();
+        Assert.Empty(rig.Api.AttemptedWrites.Skip(writes));
+        await ChangeAsync(rig, "cpu: 1, version: 18");
+        Assert.Null(rig.Postgres.Find(NetworkPolicyView.Resource, $"{Name}-clients"));
+        Assert.Contains("the data is of version 17", rig.Status.Message);
+        Assert.Equal(1, rig.Postgres.StartCount);
+    }
+
+    [Theory]
+    [InlineData("", "image: broken")]
+    [InlineData("", "image: broken, replicas: 3")]
+    [InlineData("replicas: 3", "image: broken, replicas: 3")]
+    public async Task A_change_that_does_not_start_is_reverted_once(string before, string after)
+    {
+        var rig = await DatabaseRig.StartAsync(before);
+        var claims = rig.Claims;
+        await ChangeAsync(rig, after);
+        Assert.Contains("no postgres", rig.Status.Message);
+        Assert.Null(rig.Status.RetryTime);
+        Assert.Equal(claims, rig.Claims);
+        rig.AssertWritable();
+        await ChangeAsync(rig, before);
+        Assert.Equal(DatabasePhase.Ready, rig.Status.Phase);
+    }
+
+    [Fact]
+    public async Task Standbys_without_nodes_leave_a_single_instance()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        rig.Postgres.Unschedulable.UnionWith([$"{Name}-b-0", $"{Name}-c-0"]);
+        await ChangeAsync(rig, "replicas: 3");
+        Assert.Contains("is not scheduled", rig.Status.Message);
+        Assert.Equal("17", rig.Claims);
+        rig.AssertWritable();
+    }
+
+    [Fact]
+    public async Task A_rejected_write_is_reported_and_tried_again()
+    {
+        var rig = new DatabaseRig { RejectedName = "shop.postgres-17" };
+        await ChangeAsync(rig, "");
+        Assert.Contains("exceeded quota", rig.Status.Message);
+        rig.RejectedName = null;
+        rig.Time.Advance(TimeSpan.FromMinutes(1));
+        await rig.SettleAsync();
+        Assert.Equal(DatabasePhase.Ready, rig.Status.Phase);
+    }
+
+    [Fact]
+    public async Task An_object_that_only_shares_the_name_is_not_used()
+    {
+        var rig = new DatabaseRig();
+        rig.Api.Create(Secret.Resource, TestPipeline.Parse($"metadata: {{name: {Name}}}"));
+        await ChangeAsync(rig, "");
+        Assert.Contains("does not belong to this database", rig.Status.Message);
+        Assert.Empty(rig.Api.All(StatefulSet.Resource));
+    }
+
+    [Fact]
+    public async Task A_missing_claim_never_yields_an_empty_database()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        rig.Delete();
+        rig.Postgres.ForgetRows();
+        rig.Api.Delete(rig.Api.All(PersistentVolumeClaim.Resource).Single().Key);
+        await rig.SettleAsync();
+        await ChangeAsync(rig, "");
+        Assert.Contains("claim shop.postgres-17 is missing", rig.Status.Message);
+        Assert.Equal("", rig.Claims);
+    }
+
+    [Theory]
+    [InlineData("Retain", "first", false, "17")]
+    [InlineData("Delete", "first", false, "")]
+    [InlineData("Delete", "first", true, "17")]
+    [InlineData("Delete", "restored", false, "17")]
+    public async Task Claims_are_deleted_only_by_policy_after_three_days_without_use(
+        string policy, string cluster, bool isReused, string left)
+    {
+        var rig = await DatabaseRig.StartAsync($"deletionPolicy: {policy}");
+        rig.Delete();
+        await rig.SettleAsync();
+        Assert.Empty(rig.Api.All(Pod.Resource));
+        if (isReused) await rig.RunClientAsync("");
+        rig.Postgres.ForgetRows();
+        rig.ClusterId = cluster;
+        rig.Time.Advance(TimeSpan.FromDays(4));
+        await rig.SettleAsync();
+        Assert.Equal(left, rig.Claims);
+        Assert.Equal(left != "", rig.Postgres.Find(Secret.Resource, Name) is not null);
+    }
+
+    [Fact]
+    public async Task A_restored_cluster_ignores_a_request_and_a_failed_restore_resumes_failovers()
+    {
+        var rig = await DatabaseRig.StartAsync("replicas: 3");
+        rig.ClusterId = "restored";
+        await RequestAsync(rig, "replicas: 3", "Restore, backup: first");
+        Assert.Empty(rig.Api.All(VolumeRestore.Resource));
+        rig.Postgres.FailsRestores = true;
+        await RequestAsync(rig, "replicas: 3", "Restore, backup: first");
+        Assert.Equal("as told", rig.Status.LastOperation?.Failure);
+        rig.AssertWritable();
+
+        var direct =
+            TestPipeline.Parse("metadata: {name: a}, spec: {claim: shop.postgres-17, backup: b, replace: true}");
+        var error = Assert.Throws<ApiException>(() => rig.Api.Create(VolumeRestore.Resource, direct));
+        Assert.Contains("app db restore", error.Message);
+    }
+
+    [Fact]
+    public async Task An_upgrade_that_fails_changes_nothing_and_one_that_works_can_be_undone()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        await RequestAsync(rig, "version: 18, image: broken", "Upgrade");
+        Assert.Equal("17", rig.Claims);
+        rig.AssertWritable();
+        await RequestAsync(rig, "version: 18", "Upgrade");
+        Assert.Equal(18, rig.Status.Version);
+        rig.Api.AfterWrite = _ => rig.Postgres.Expect("shop.postgres-17");
+        await RequestAsync(rig, "version: 17", "UndoUpgrade");
+        Assert.Equal(17, rig.Status.Version);
+        await RequestAsync(rig, "version: 18", "Upgrade");
+        Assert.Contains("may have rows of its own", rig.Status.Message);
+        rig.AssertWritable();
+    }
+
+    [Fact]
+    public async Task The_controller_leaves_an_earlier_client_alone_and_follows_its_destroy()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        rig.Patch($"metadata: {{labels: {{{AppLabels.App}: shop}}}}");
+        var held = rig.Api.Create(Lease.Resource,
+            TestPipeline.Parse($"metadata: {{name: shop.release, labels: {{{DatabaseObjects.LockLabel}: x}}}}"));
+        foreach (var kind in (ResourceDescriptor[])
+            [Service.Resource, StatefulSet.Resource, PersistentVolumeClaim.Resource])
+        {
+            rig.Postgres.ForgetRows();
+            rig.Api.Delete(rig.Api.All(kind).Single().Key);
+            await rig.SettleAsync();
+            Assert.Empty(rig.Api.All(kind));
+        }
+
+        rig.Api.Delete(held.Key);
+        await rig.SettleAsync();
+        Assert.Null(rig.Server);
+    }
+
+    [Theory]
+    [InlineData("databaseservers", "delete", "statefulsets")]
+    [InlineData("databaseservers", "spec: {version: 18}", "statefulsets")]
+    [InlineData("'*'", "status: {version: 18}", "only the server writes it")]
+    [InlineData("'*'", "spec: {request: {token: a, action: Restore, backup: b, backupNamespace: default}}",
+        "backups/data")]
+    public async Task A_writer_gains_no_permission(string resources, string change, string message)
+    {
+        var rig = new DatabaseRig();
+        rig.Apply("deletionPolicy: Delete");
+        rig.Api.Create(MemberObjects.Roles, TestPipeline.Parse(
+            $"metadata: {{name: r}}, rules: [{{apiGroups: ['*'], verbs: ['*'], resources: [{resources}]}}]"));
+        rig.Api.Create(MemberObjects.RoleBindings, TestPipeline.Parse(
+            "metadata: {name: r}, roleRef: {kind: Role, name: r}, subjects: [{kind: User, name: joe}]"));
+        var client = rig.Api.For(new("joe", []));
+        var key = rig.Server!.ToKey();
+        var stop = TestContext.Current.CancellationToken;
+        var error = await Assert.ThrowsAsync<ApiException>(() => change == "delete"
+            ? client.DeleteAsync(key, DeleteQuery.Default, stop)
+            : client.MergePatchAsync(
+                key, TestPipeline.Parse(change), stop, change.StartsWith("status") ? "status" : null));
+        Assert.Contains(message, error.Message);
+    }
+
+    private static Task RequestAsync(DatabaseRig rig, string fields, string action) =>
+        ChangeAsync(rig, $"{fields}, request: {{token: {rig.Status.RequestToken}, action: {action}}}");
+
+    private static Task ChangeAsync(DatabaseRig rig, string fields)
+    {
+        rig.Apply(fields);
+        return rig.SettleAsync();
+    }
+}

@@ -1,0 +1,68 @@
+using ControlPlane.Api.Kinds.Ingresses;
+using static ControlPlane.Tests.IngressProxy.RuleStage;
+
+namespace ControlPlane.Tests.IngressProxy;
+
+public sealed class NginxManifestTests
+{
+    [Theory]
+    [InlineData("configuration-snippet=add_header·Rule-A·b;", "403", "200 Rule-A: b /")]
+    [InlineData("server-snippet=add_header·Rule-A·a; configuration-snippet=add_header·Rule-A·b;",
+        "403", "200 Rule-A: b /")]
+    [InlineData("proxy-body-size=1", "200 /", "413")]
+    [InlineData("proxy-body-size=0", "200 /", "200 /")]
+    [InlineData("enable-cors=true cors-allow-origin=shop.test", "200 /", "200 /")]
+    [InlineData("canary=true", "200 /", "404")]
+    [InlineData("auth-url=https://login.test/check", "403", "401 Bearer")]
+    [InlineData("auth-url=https://open.test/check", "403", "500")]
+    [InlineData("auth-url=https://elsewhere.test/check", "403", "403")]
+    [Trait("FeatureOff", "ingress-nginx"), Trait("FeatureOn", "ingress-nginx")]
+    public async Task A_rule_that_publishes_or_rejects_needs_the_feature(string annotations, string off, string on)
+    {
+        await using var stage = await StartAsync();
+        List<IngressView> ingresses =
+        [
+            IngressOf("a.test", "/", annotations), IngressOf("login.test", "/", service: 2),
+            IngressOf("open.test", "/"), IngressOf("", "/check"),
+        ];
+        foreach (var hasFeature in (bool[])[false, true])
+        {
+            stage.Route(ingresses, hasFeature);
+            var response = await AskAsync(stage.Address, "a.test", "/", "Content-Length: 2\r\n", "PUT", "ab");
+            Assert.Equal(hasFeature ? on : off, response);
+        }
+    }
+
+    [Theory]
+    [InlineData("deny all;")]
+    [InlineData("add_header A b; return 403;")]
+    [InlineData("add_header A b#c; deny all;")]
+    [InlineData("add_header A b; # c\ndeny all;")]
+    [InlineData("add_header A b")]
+    [InlineData("add_header A $remote_addr;")]
+    [InlineData("add_header A 'b\r\nC: d';")]
+    [InlineData("add_header A 'b\\'; deny all; #';")]
+    [InlineData("add_header Content-Length 0;")]
+    [InlineData("proxy_set_header Host other;")]
+    [InlineData("more_set_headers -s 404 'A: b';")]
+    [InlineData("more_clear_headers 'X-*';")]
+    [InlineData("if ($a) { add_header A b; }")]
+    public void Any_other_snippet_is_not_accepted(string snippet) => Assert.Null(HeaderSnippet.Parse(snippet, out _));
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_older_canary_does_not_take_the_visitors(bool hasFeature)
+    {
+        await using var stage = await StartAsync();
+        var own = new IngressClassView { Metadata = new() { Name = "own" }, Spec = new(BuiltInIngress.Controller) };
+        IngressView[] both = [IngressOf("a.test", "/", "canary=true", service: 2), IngressOf("a.test", "/")];
+        var classed = both.Select(one => one with { Spec = one.Spec with { IngressClassName = "own" } });
+        stage.Route(BuiltInIngress.Select(classed, [own]), hasFeature);
+        Assert.Equal("200 /", await stage.AskAsync("a.test", "/"));
+    }
+
+    [Fact]
+    public void A_byte_order_mark_is_not_part_of_the_first_user() =>
+        Assert.Equal(["ann"], PasswordFile.Read(SecretOf("one", "\uFEFFann:{PLAIN}a\r\n"), isMap: false).Keys);
+}
