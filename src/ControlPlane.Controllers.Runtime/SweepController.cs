@@ -73,7 +73,7 @@ internal sealed class SweepController : IController
         }
     }
 
-    /// <summary>Runs one sweep and executes its plan.</summary>
+    /// <summary>Runs one sweep and executes its plan. Sweeps share state, so they must not overlap.</summary>
     /// <returns>The delay until the next sweep, or null for the normal period.</returns>
     internal async Task<TimeSpan?> SweepAsync(CancellationToken cancellationToken)
     {

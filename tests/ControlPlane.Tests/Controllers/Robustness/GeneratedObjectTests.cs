@@ -44,10 +44,12 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
     private readonly TestApi _api = new();
     private readonly ConcurrentQueue<string> _failures = [];
     private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationTokenSource _stopSweeping = new();
     private readonly InformerSet _informers;
     private readonly IController[] _controllers;
     private readonly TestAgent _agent;
     private readonly Task _running;
+    private readonly Task _sweeping;
 
     public GeneratedObjectTests()
     {
@@ -61,9 +63,11 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
         var context = new ControllerContext(_api, _informers, events, time, logger);
         _controllers =
             [.. BuiltInControllers.For(context, new()), new ReleaseController(context), new SchedulingLoop(context)];
+        var sweeps = _controllers.OfType<SweepController>();
         _running = Task.WhenAll([
             _informers.RunAsync(_stop.Token), events.RunAsync(_stop.Token),
-            .. _controllers.Select(controller => controller.RunAsync(_stop.Token))]);
+            .. _controllers.Except(sweeps).Select(controller => controller.RunAsync(_stop.Token))]);
+        _sweeping = Task.WhenAll(sweeps.Select(sweep => sweep.RunAsync(_stopSweeping.Token)));
         _agent = new(_api, change: options => options with
         {
             Runtime = AgentRuntime.Simulated,
@@ -82,8 +86,10 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _agent.DisposeAsync();
+        await StopSweepingAsync();
         await _stop.CancelAsync();
         await _running;
+        _stopSweeping.Dispose();
         _stop.Dispose();
     }
 
@@ -231,6 +237,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
             }
         }
 
+        await StopSweepingAsync();
         foreach (var sweep in _controllers.OfType<SweepController>()) await sweep.SweepAsync(deadline.Token);
 
         // Webhooks without a server, and policies, rightly reject the probe. They must not block their own removal.
@@ -241,6 +248,12 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
         }
 
         await ScheduleProbeAsync("last");
+    }
+
+    private async Task StopSweepingAsync()
+    {
+        await _stopSweeping.CancelAsync();
+        await _sweeping;
     }
 
     // Uses a separate namespace, because the variants' quotas and limit ranges could reject the probe.
