@@ -21,7 +21,7 @@ internal static class AppHealthReader
     private static readonly string[] LabeledKinds =
     [
         "pods", "deployments", "replicasets", "statefulsets", "jobs", "cronjobs", "services", "ingresses",
-        "persistentvolumeclaims",
+        "persistentvolumeclaims", "databaseservers",
     ];
 
     /// <param name="traffic">That of the app's Service, or null.</param>

@@ -65,6 +65,12 @@ internal static class ObjectFacts
             ("Guarantee", "spec.guarantee"), ("Limit", "spec.limit"), ("Borrowing", "spec.borrowing"),
             ("Used", "status.used"), ("Waiting for", "status.waiting"), ("Held back", "status.heldBack"),
         ],
+        ["databaseservers.controlplane.dev"] =
+        [
+            ("Operation", "status.operation.request.action"), ("Image", "spec.image"), ("Size", "spec.size"),
+            ("Memory", "spec.memory"), ("Backup schedule", "spec.backup"), ("Extensions", "spec.extensions"),
+            ("Parameters", "spec.parameters"), ("Clients", "spec.clients"), ("Deletion policy", "spec.deletionPolicy"),
+        ],
         ["namespaces"] = [],
         ["resourcequotas"] = [],
         ["customresourcedefinitions.apiextensions.k8s.io"] =

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -163,6 +164,11 @@ internal static class ObjectRelations
                 break;
             case "statefulsets.apps":
                 Add(Uses, "", "Service", spec.Text("serviceName"));
+                break;
+            case "databaseservers.controlplane.dev" when document.Number("status", "version") is { } version:
+                var claim = $"{DatabaseSyntax.StemOf(item.Name)}.{spec.Text("engine")}-{version}";
+                Add("Primary", "", "Pod", document.Text("status", "primary"));
+                Add("Claim", "", "PersistentVolumeClaim", claim);
                 break;
             case "queues.controlplane.dev":
                 Add("Parent", Queue.Resource.Group, "Queue", spec.Text("parent"));

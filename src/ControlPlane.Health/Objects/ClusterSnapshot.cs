@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
@@ -69,7 +70,7 @@ public sealed class ClusterSnapshot
             }
 
             // These are watched only to detect problems.
-            if (item.Pod is null && item.View is EndpointSlice or PluginView or VolumeBackup or Lease)
+            if (item.Pod is null && item.View is EndpointSlice or PluginView or VolumeBackup or Lease or DatabaseServer)
             {
                 _hidden.Add(item);
                 continue;
@@ -128,7 +129,7 @@ public sealed class ClusterSnapshot
     public IEnumerable<ClusterItem> Queues => _ownersByUid.Values.Where(item => item.View is Queue)
         .OrderBy(item => item.Metadata.Name, StringComparer.Ordinal);
 
-    /// <summary>All objects except events, EndpointSlices, plug-ins, backups and Leases.</summary>
+    /// <summary>All objects except events, EndpointSlices, plug-ins, backups, Leases and DatabaseServers.</summary>
     public IReadOnlyList<ClusterItem> Items { get; }
 
     /// <summary>Decides which buttons the viewer is offered.</summary>

@@ -49,6 +49,7 @@ internal static class ProblemDetector
             .. WebhookProblems.Of(cluster, services),
             .. PluginProblems.Of(cluster),
             .. IngressProblems.Of(cluster),
+            .. DatabaseServerProblems.Of(cluster),
             .. BackupProblems.Of(cluster),
             .. SpreadProblems.Of(cluster).ExceptBy(KeysOf(ofWorkloads), one => one.About),
         ];

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.DaemonSets;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
@@ -32,7 +33,7 @@ internal sealed record WatchedKind(ResourceDescriptor Resource, Func<ResourceObj
         Of<Node>(), Of<Pod>(), Of<Event>(), Of<Queue>(), Of<Deployment>(), Of<ReplicaSet>(), Of<StatefulSet>(),
         Of<DaemonSet>(), Of<Job>(), Of<CronJob>(), Of<Namespace>(), Of<Service>(), Of<EndpointSlice>(),
         Of<PersistentVolumeClaim>(), Of<StorageClass>(), Of<Workflow>(), Of<WorkflowRun>(), Of<IngressView>(),
-        Of<VolumeBackup>(), Of<Lease>() with { Query = new(BuiltInIngress.Namespace) },
+        Of<VolumeBackup>(), Of<DatabaseServer>(), Of<Lease>() with { Query = new(BuiltInIngress.Namespace) },
         .. WebhookView.Resources.Select(kind => new WatchedKind(kind, item => new(item, WebhookView.Of(item)))),
         new(Secret.Resource, item => new(item, PluginView.Of(item))) { Query = PluginView.Heads },
     ];

@@ -80,6 +80,8 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
                     $"labels: {{{OfDatabase}, {DatabaseMembers.MemberLabel}: {member} }}");
             }
         }),
+        [nameof(DatabaseServerProblems)] = new(Team, "the data is of version 16", items => items.Add(
+            "DatabaseServer", "ns/shop-postgres", "status: {phase: Blocked, message: the data is of version 16}")),
         [nameof(SpreadProblems)] = new(Admin, "rollout restart statefulset/web", items =>
         {
             var set = items.Add("StatefulSet", "ns/web", "spec: {replicas: 2}, status: {readyReplicas: 2}");
