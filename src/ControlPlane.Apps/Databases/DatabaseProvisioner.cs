@@ -112,16 +112,22 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         return request with { Config = config };
     }
 
-    // An interrupted rotation has not released the app.
+    /// <summary>Whether a rotation was interrupted before it released the app.</summary>
+    public static async Task<bool> HasOldPasswordAsync(
+        AppStore store, AppDatabase database, JsonObject config, CancellationToken stop)
+    {
+        var secret = await FindSecretAsync(store, database.Objects, stop);
+        if (!DatabaseCredentials.IsRotated(secret)) return false;
+        var url = DatabaseCredentials.Decode(config.Text(database.Variable));
+        return !url.Contains(DatabaseCredentials.PasswordOf(secret!));
+    }
+
     private async Task<JsonObject> WithNewPasswordsAsync(ReleaseRequest request, CancellationToken stop)
     {
         var config = request.Config.Copy();
         foreach (var database in AppDatabase.AllOf(request.Version))
         {
-            var secret = await FindSecretAsync(Store, database.Objects, stop);
-            if (!DatabaseCredentials.IsRotated(secret)) continue;
-            var url = DatabaseCredentials.Decode(config.Text(database.Variable));
-            if (url.Contains(DatabaseCredentials.PasswordOf(secret!))) continue;
+            if (!await HasOldPasswordAsync(Store, database, config, stop)) continue;
             await SetUrlsAsync(database.Variable, database.Objects, config, stop);
         }
 

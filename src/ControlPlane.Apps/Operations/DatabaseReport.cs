@@ -12,6 +12,7 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
@@ -51,7 +52,28 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
             rows.Add((JsonNode)await RowOfAsync(await DatabaseSession.OpenAsync(app, engine, stop), document));
         }
 
+        await WarnOfOldPasswordsAsync();
         return rows;
+    }
+
+    // Not in a row, because the database may be another app's or a manifest's.
+    private async Task WarnOfOldPasswordsAsync()
+    {
+        try
+        {
+            var version = (await app.Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
+            foreach (var database in AppDatabase.AllOf(version))
+            {
+                var config = await app.Store.ConfigAsync(version!.ConfigSecret, stop);
+                if (!await DatabaseProvisioner.HasOldPasswordAsync(app.Store, database, config, stop)) continue;
+                app.Terminal.Error.WriteLine(
+                    $"warning: {database.Variable} has a password that was replaced; deploy the app again");
+            }
+        }
+        catch (ApiException unreadable) when (unreadable.Status.Code is 403 or 404)
+        {
+            // The role view cannot read Secrets.
+        }
     }
 
     private async Task<JsonObject> RowOfAsync(DatabaseSession database, JsonObject set)
