@@ -4,7 +4,9 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
@@ -41,6 +43,8 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
     public override bool Handles(in AdmissionTarget target) => (target.Resource.Group, target.Resource.Plural) switch
     {
         (OwnGroup, "databaseservers") => true,
+        ("", "persistentvolumeclaims" or "services") or ("apps", "statefulsets")
+            when target.Operation == AdmissionOperation.Delete => true,
         ("", "persistentvolumeclaims") => target.CreatesObject || target.Operation == AdmissionOperation.Update,
         (OwnGroup, "volumerestores") or ("coordination.k8s.io", "leases") => target.CreatesObject,
         _ => false,
@@ -52,6 +56,7 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         if (plural == "databaseservers") CheckServer(request);
         else if (plural == "volumerestores") CheckRestore(request);
         else if (plural == "leases") CheckLock(request);
+        else if (request.Target.Operation == AdmissionOperation.Delete) CheckDeletion(request);
         else if (Sets(request, DatabaseAnnotations.DeleteAfter) || Sets(request, DatabaseAnnotations.Upgrade))
         {
             RequirePermissions(request);
@@ -74,7 +79,8 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         if (request.Object.Object("spec", "request") is not { } wanted) return;
         if (JsonNode.DeepEquals(wanted, request.OldObject.At("spec", "request"))) return;
         var action = wanted.Text("action");
-        if (action != DatabaseAction.Apply && wanted.Text("token") != request.OldObject.Text("status", "requestToken"))
+        var isCurrent = wanted.Text("token") == request.OldObject.Text("status", "requestToken");
+        if (action != DatabaseAction.Apply && !isCurrent)
         {
             request.Warnings.Add("spec.request: has no effect: its token is not the current status.requestToken");
         }
@@ -84,6 +90,20 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         var caller = request.Caller;
         authorizer.Require(caller, new("create", OwnGroup, "volumerestores", null, request.Namespace, null, ""));
         authorizer.Require(caller, new("get", OwnGroup, "volumebackups", "data", source, wanted.Text("backup"), ""));
+        if (isCurrent) CheckBackup(request, source, wanted.Text("backup"));
+    }
+
+    // On another engine's files, the server would start empty.
+    private static void CheckBackup(AdmissionRequest request, string? source, string name)
+    {
+        // A time and the previous data have no object, and their names start with the claim's.
+        var claim = request.View.Find(VolumeBackup.Resource, source, name) is { } record
+            ? StoredObjects.ToDocument(record).Text("spec", "claim") : name;
+        var version = request.OldObject.Number("status", "version") ?? request.Object.Number("spec", "version");
+        var kind = $"{request.Object.Text("spec", "engine")}-{version}";
+        if (claim.Split('.').Contains(kind)) return;
+        throw ApiErrors.BadRequest($"spec.request.backup: \"{name}\" is not a backup of a {kind} database; choose one "
+            + "from `kubectl get volumebackups`");
     }
 
     private void RequirePermissions(AdmissionRequest request)
@@ -115,7 +135,7 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
     private static void CheckLock(AdmissionRequest request)
     {
         if (request.Name.Split('.') is not [var app, "release"]) return;
-        if (request.Object.At("metadata", "annotations", DatabaseAnnotations.Delegated) is not null) return;
+        if (!IsEarlierClientsLock(request.Object)) return;
         foreach (var name in (string[])[$"{app}-postgres", $"{app}-redis"])
         {
             var stage = Find(request, DatabaseServer.Resource, name).TextOrNull("status", "operation", "stage");
@@ -124,6 +144,25 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
                 $"the cluster is changing databaseserver/{name}; try again once that has ended, or upgrade the client");
         }
     }
+
+    // An earlier client's destroy deletes whatever has the app's label, of a database these kinds first.
+    private static void CheckDeletion(AdmissionRequest request)
+    {
+        var labels = request.OldObject.Object("metadata", "labels");
+        if (labels.TextOrNull(AppLabels.Database) is not { } engine) return;
+        var app = labels.Text(AppLabels.App);
+        if (!IsEarlierClientsLock(Find(request, Lease.Resource, $"{app}.release"))) return;
+        var name = $"{app}-{engine}";
+        var outlivesApp = Find(request, DatabaseServer.Resource, name) is { } server
+            ? server.At("metadata", "labels", AppLabels.App) is null || server.Items("spec", "clients").Any()
+            : Find(request, ConfigMap.Resource, $"{name}.state") is not null;
+        if (!outlivesApp) return;
+        throw ApiErrors.Forbidden(request.Resource, request.Name, $"the database {name} has a manifest or other "
+            + $"clients, but an earlier client takes it for a part of the app {app}; use this release's client");
+    }
+
+    private static bool IsEarlierClientsLock(JsonObject? lease) =>
+        lease is not null && lease.At("metadata", "annotations", DatabaseAnnotations.Delegated) is null;
 
     private static JsonObject? Find(AdmissionRequest request, ResourceDescriptor resource, string name) =>
         request.View.Find(resource, request.Namespace, name) is { } record ? StoredObjects.ToDocument(record) : null;

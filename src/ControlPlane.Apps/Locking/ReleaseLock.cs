@@ -47,11 +47,11 @@ internal sealed class ReleaseLock(IResourceClient client, ResourceObject lease)
     public Task RenewAsync(CancellationToken stop) => RenewAsync(_lease.ToDocument(), stop);
 
     /// <summary>Lets the holder change the objects of the app's databases itself.</summary>
-    public Task PauseDatabaseControllerAsync(CancellationToken stop) => DelegateAsync(null, stop);
+    public Task PauseDatabaseControllerAsync(CancellationToken stop) => DelegateAsync("false", stop);
 
     public Task ResumeDatabaseControllerAsync(CancellationToken stop) => DelegateAsync("true", stop);
 
-    private Task DelegateAsync(string? value, CancellationToken stop)
+    private Task DelegateAsync(string value, CancellationToken stop)
     {
         var document = _lease.ToDocument();
         document.Annotate(DatabaseAnnotations.Delegated, value);

@@ -191,7 +191,7 @@ internal static partial class AppChanges
             keys.AddRange((await store.ListAsync(resource, stop)).Select(one => one.Key));
         }
 
-        await DatabaseSession.SelectDatabasesAsync(app, keys, stop);
+        await DatabaseDestruction.SelectDatabasesAsync(app, keys, stop);
         if (keys.Count > 0)
         {
             // Unlabeled objects go first, so that an interrupted command can be repeated.
@@ -200,11 +200,11 @@ internal static partial class AppChanges
             keys.InsertRange(0, [store.KeyOf(Secret.Resource, store.EnvSecret), .. tags.Select(tag => tag.Key)]);
         }
 
-        await DatabaseSession.FlushBeforeDestroyAsync(app, held, keys, stop);
+        await DatabaseDestruction.FlushBeforeDestroyAsync(app, held, keys, stop);
         foreach (var key in keys)
         {
             await held.RenewAsync(stop);
-            await DatabaseSession.DeletePartAsync(store, key, stop);
+            await DatabaseDestruction.DeletePartAsync(store, key, stop);
         }
 
         await held.UnlockAsync(stop);

@@ -1,23 +1,14 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
-using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Kinds.NetworkPolicies;
-using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Following;
-using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
@@ -36,7 +27,6 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 {
     // Longer than the script waits for the leader.
     private static readonly TimeSpan FlushTimeout = TimeSpan.FromMinutes(2);
-    private static readonly TimeSpan DisconnectTimeout = TimeSpan.FromSeconds(30);
 
     // Chosen once, so that all steps of an import run in one member.
     private string? _primary;
@@ -62,79 +52,6 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 
     public static Task BackUpSilentlyAsync(AppStore store, DatabaseEngine engine, CancellationToken stop) =>
         BackUpAsync(store, engine, new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null), stop);
-
-    /// <summary>Keeps the password, so that the app's URL also leads to a new database.</summary>
-    public static async Task DestroyAsync(AppSession app, DatabaseEngine engine, CancellationToken stop)
-    {
-        var store = app.Store;
-        var keys = new List<ResourceKey>();
-        foreach (var resource in (ResourceDescriptor[])[Service.Resource, StatefulSet.Resource,
-            PersistentVolumeClaim.Resource, NetworkPolicyView.Resource, ConfigMap.Resource])
-        {
-            keys.AddRange((await store.ListAsync(resource, stop)).Where(IsPart).Select(one => one.Key));
-        }
-
-        var name = DatabaseObjects.NameOf(store.Name, engine);
-        var secrets = (await store.ListAsync(Secret.Resource, stop)).Where(one => IsPart(one) && one.Name != name);
-        keys.AddRange(secrets.Select(one => one.Key));
-        if (await DatabaseDriver.FindAsync(store, name, stop) is { } server) keys.Insert(0, server.ToKey());
-        if (keys.Count == 0) throw Missing(store, engine);
-        var held = await (await app.ReleaserAsync(stop)).LockAsync(stop);
-        await held.PauseDatabaseControllerAsync(stop);
-        await FlushBeforeDestroyAsync(app, held, keys, stop);
-        foreach (var key in keys) await DeletePartAsync(store, key, stop);
-        await held.UnlockAsync(stop);
-
-        // The next deploy needs the names.
-        var isGone = await Poll.UntilAsync(
-            async () => !(await store.ListAsync(PersistentVolumeClaim.Resource, stop)).Any(IsPart),
-            ProcessFollower.PollInterval * 2, app.Timeout, TimeProvider.System, stop);
-        app.Terminal.Out.WriteLine(isGone ? $"Destroyed {engine.Name} of {store.Name}"
-            : $"The claim is deleted once pod/{name}-0 has stopped");
-
-        bool IsPart(ResourceObject one) =>
-            one.ToDocument().Text("metadata", "labels", AppLabels.Database) == engine.Name;
-    }
-
-    /// <summary>Adds the app's DatabaseServers, and removes the objects of one that only shares its name.</summary>
-    /// <param name="doomed">What the destruction of the app deletes.</param>
-    public static async Task SelectDatabasesAsync(AppSession app, List<ResourceKey> doomed, CancellationToken stop)
-    {
-        var store = app.Store;
-        foreach (var engine in DatabaseEngine.All)
-        {
-            var name = DatabaseObjects.NameOf(store.Name, engine);
-            var server = await DatabaseDriver.FindAsync(store, name, stop);
-            var hasRecord = doomed.Contains(store.KeyOf(ConfigMap.Resource, $"{name}.state"));
-            if (server is null ? !hasRecord : !DatabaseDriver.IsStandalone(server))
-            {
-                if (server is not null) doomed.Insert(0, server.ToKey());
-                continue;
-            }
-
-            var query = new ListQuery(store.Namespace, $"{AppLabels.Database}={engine.Name}");
-            foreach (var resource in doomed.Select(key => key.Resource).Distinct().ToList())
-            {
-                var parts = await store.Client.ListAsync(resource, query, stop);
-                doomed.RemoveAll(key => parts.Items.Any(part => part.Key == key));
-            }
-
-            app.Terminal.Error.WriteLine($"{name} stays, because a manifest has created it");
-        }
-    }
-
-    /// <summary>The controller deletes the DatabaseServer of an app for a role that may only read it.</summary>
-    public static async Task DeletePartAsync(AppStore store, ResourceKey key, CancellationToken stop)
-    {
-        try
-        {
-            await store.DeleteAsync(key, stop);
-        }
-        catch (ApiException denied) when (denied.Status.Code == 403 && key.Resource == DatabaseServer.Resource)
-        {
-            if (DatabaseDriver.IsStandalone(await DatabaseDriver.FindAsync(store, key.Name, stop))) throw;
-        }
-    }
 
     public async Task<int> ShellAsync(string[] arguments, CancellationToken stop)
     {
@@ -268,40 +185,6 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         await FlushAsync(stop);
     }
 
-    /// <summary>
-    /// Disconnects the clients of the app's PostgreSQL, and archives their last commits. A failure of that only warns.
-    /// </summary>
-    /// <param name="doomed">What the caller deletes next. Nothing happens unless that includes PostgreSQL.</param>
-    public static async Task FlushBeforeDestroyAsync(
-        AppSession app, ReleaseLock held, List<ResourceKey> doomed, CancellationToken stop)
-    {
-        var store = app.Store;
-        var engine = DatabaseEngine.Postgres;
-        var key = store.KeyOf(StatefulSet.Resource, DatabaseObjects.NameOf(store.Name, engine));
-        if (!doomed.Contains(key) || await store.FindOwnAsync(key, stop) is not { } set) return;
-        var variables = DatabaseTemplate.ContainerOf(set.ToDocument(), engine).Items("env");
-        if (!variables.Any(variable => variable.Text("name") == DatabaseEngine.ArchiveVariable)) return;
-        var database = new DatabaseSession(app, engine, Claim: "");
-        if (!await database.TrySelectPodAsync(stop))
-        {
-            database.WarnOfUnarchived("it is down");
-            return;
-        }
-
-        // Without the Service, no client reconnects. If the destroy is interrupted, a deploy creates it again.
-        var service = store.KeyOf(Service.Resource, key.Name);
-        if (doomed.Contains(service)) await store.DeleteAsync(service, stop);
-        var flushing = DisconnectAndFlushAsync();
-        await held.KeepDuringAsync(flushing, stop);
-        await flushing;
-
-        async Task DisconnectAndFlushAsync()
-        {
-            await database.RunOrWarnAsync("disconnect", "clients may still be connected", DisconnectTimeout, stop);
-            await database.FlushAsync(stop);
-        }
-    }
-
     /// <param name="backup"><c>[NAMESPACE/]NAME</c>.</param>
     public static JsonObject RestoreSpecOf(string claim, string backup)
     {
@@ -354,10 +237,11 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         }
     }
 
-    private Task FlushAsync(CancellationToken stop) =>
+    public Task FlushAsync(CancellationToken stop) =>
         RunOrWarnAsync("flush", "see `controlplane get events`", FlushTimeout, stop);
 
-    private async Task RunOrWarnAsync(string step, string consequence, TimeSpan limit, CancellationToken stop)
+    /// <summary>Runs a script whose failure leaves commits out of the archive.</summary>
+    public async Task RunOrWarnAsync(string step, string consequence, TimeSpan limit, CancellationToken stop)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
         timeout.CancelAfter(limit);
@@ -372,7 +256,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         }
     }
 
-    private void WarnOfUnarchived(string cause) =>
+    public void WarnOfUnarchived(string cause) =>
         App.Terminal.Error.WriteLine($"warning: the archive may lack the newest commits of {Engine.Name}: {cause}");
 
     private async Task RequestAsync(DatabaseRequest request, CancellationToken stop) =>
@@ -411,7 +295,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
 
     private static string ClaimOf(ResourceObject set) => DatabaseTemplate.ClaimOf(set.ToDocument());
 
-    private static UserException Missing(AppStore store, DatabaseEngine engine) =>
+    public static UserException Missing(AppStore store, DatabaseEngine engine) =>
         new($"the app \"{store.Name}\" has no {engine.Name} in the namespace \"{store.Namespace}\"; add "
             + $"\"databases: {{{engine.Name}: {{version: {engine.VersionExample}}}}}\" to "
             + $"{Appfile.FileName}, and deploy");

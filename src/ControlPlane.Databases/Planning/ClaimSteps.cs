@@ -106,7 +106,10 @@ internal static class ClaimSteps
     public static DatabaseStep? ScheduleBackups(DatabaseWorld world)
     {
         var isDeploy = world.IsOfApp && world.Request is { Action: DatabaseAction.Apply, Token: not null };
-        if (!world.AppliesSettings || isDeploy) return null;
+
+        // An upgrade can fail after it has made another claim current.
+        var swapsClaims = world.Request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade;
+        if (isDeploy || !(world.AppliesSettings || swapsClaims)) return null;
         return Edit(PersistentVolumeClaim.Resource, world.ClaimOf(First),
             claim => claim.Annotate(LocalVolumeAnnotations.BackupSchedule, world.Database.BackupSchedule));
     }

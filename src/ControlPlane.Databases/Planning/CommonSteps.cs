@@ -155,11 +155,13 @@ internal static class CommonSteps
     public static DatabaseStep IfHasAllRows(
         this DatabaseWorld world, string member, DatabaseStep then, string otherwise)
     {
-        var retry = world.WaitAtMost($"member {member} to confirm its role", StopTimeout / 2, new Fail(otherwise));
+        var retry = world.WaitAtMost(ConfirmationBy(member), StopTimeout / 2, new Fail(otherwise));
         if (!world.IsUp(member) || world.Leader != world.PodNameOf(member)) return retry;
         var command = DatabaseEngine.CommandOf(DatabaseMemberScripts.IsPrimary);
         return new Exec(world.PodOf(member)!, command, then, retry) { IsQuick = true };
     }
+
+    public static string ConfirmationBy(string member) => $"member {member} to confirm its role";
 
     // A database that is recovering from a crash runs, but is not ready yet.
     private static string? FailureOf(ContainerStatus status)

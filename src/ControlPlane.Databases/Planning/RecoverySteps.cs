@@ -74,7 +74,14 @@ internal static class RecoverySteps
         var next = world.Enter(DatabaseStage.Preparing, VolumeOf(world));
         if (!world.IsFirstAMember) return next;
         return PatroniSteps.CreateMissing(world) ?? Settle(world) ?? MemberSteps.SwitchToFirst(world)
-            ?? (world.Primary is null ? next : world.IfHasAllRows(First, next, NotPrimary));
+            ?? UnlessFailingOver(world, next);
+    }
+
+    // A primary that is lost while it is asked gets a successor, whose election the restore must not suspend.
+    private static DatabaseStep UnlessFailingOver(DatabaseWorld world, DatabaseStep then)
+    {
+        var hadNoPrimary = world.Primary is null && world.Operation.WaitingFor != ConfirmationBy(First);
+        return hadNoPrimary ? then : world.IfHasAllRows(First, then, NotPrimary);
     }
 
     // Without failovers, the volume that a restore keeps has every row up to the primary's stop.
@@ -89,8 +96,7 @@ internal static class RecoverySteps
         if (world.IsFirstAMember && operation.HasAllRows is null)
         {
             var record = new Save(operation with { HasAllRows = world.Primary is not null });
-            return PatroniSteps.SetRestore(world, operation.Subject)
-                ?? (world.Primary is null ? record : world.IfHasAllRows(First, record, NotPrimary));
+            return PatroniSteps.SetRestore(world, operation.Subject) ?? UnlessFailingOver(world, record);
         }
 
         var restore = world.Database.NewObject(VolumeRestore.Resource, NameOf(world));

@@ -110,7 +110,7 @@ internal sealed class DatabaseServerSync(IResourceClient client, DatabaseRunner 
         var key = new ResourceKey(Lease.Resource, database.Namespace, $"{database.App}.release");
         var lease = (await client.FindAsync(key, stop))?.ToDocument();
         return lease.At("metadata", "labels", DatabaseObjects.LockLabel) is not null
-            && lease.Annotation(DatabaseAnnotations.Delegated) is null;
+            && lease.Annotation(DatabaseAnnotations.Delegated) != "true";
     }
 
     private async Task<bool> TrySaveAsync(ResourceObject stored, DatabaseServerStatus status, CancellationToken stop)

@@ -143,10 +143,10 @@ public sealed class DatabaseServerTests
     {
         var rig = await DatabaseRig.StartAsync("replicas: 3");
         rig.ClusterId = "restored";
-        await RequestAsync(rig, "replicas: 3", "Restore, backup: first");
+        await RequestAsync(rig, "replicas: 3", "Restore, backup: shop.postgres-17.at-latest");
         Assert.Empty(rig.Api.All(VolumeRestore.Resource));
         rig.Postgres.FailsRestores = true;
-        await RequestAsync(rig, "replicas: 3", "Restore, backup: first");
+        await RequestAsync(rig, "replicas: 3", "Restore, backup: shop.postgres-17.at-latest");
         Assert.Equal("as told", rig.Status.LastOperation?.Failure);
         rig.AssertWritable();
 
@@ -154,6 +154,31 @@ public sealed class DatabaseServerTests
             TestPipeline.Parse("metadata: {name: a}, spec: {claim: shop.postgres-17, backup: b, replace: true}");
         var error = Assert.Throws<ApiException>(() => rig.Api.Create(VolumeRestore.Resource, direct));
         Assert.Contains("app db restore", error.Message);
+    }
+
+    [Theory]
+    [InlineData("of-redis")]
+    [InlineData("missing")]
+    [InlineData("shop.postgres-16.at-latest")]
+    public async Task A_request_for_the_backup_of_another_engine_or_version_is_rejected(string backup)
+    {
+        var rig = await DatabaseRig.StartAsync();
+        rig.Api.Create(VolumeBackup.Resource,
+            TestPipeline.Parse("metadata: {name: of-redis}, spec: {claim: shop.redis-7}"));
+        var error = await Assert.ThrowsAsync<ApiException>(
+            () => RequestAsync(rig, "replicas: 1", $"Restore, backup: {backup}"));
+        Assert.Contains("is not a backup of a postgres-17 database", error.Message);
+    }
+
+    [Fact]
+    public async Task An_upgrade_that_fails_after_its_copy_still_schedules_backups()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        rig.Postgres.Unschedulable.Add(SimulatedPostgres.FirstPod);
+        await RequestAsync(rig, "version: 18", "Upgrade");
+        Assert.Contains("is not scheduled", rig.Status.LastOperation?.Failure);
+        var claim = rig.Postgres.Find(PersistentVolumeClaim.Resource, "shop.postgres-18");
+        Assert.Contains("backup-schedule", $"{claim.At("metadata", "annotations")}");
     }
 
     [Fact]
@@ -192,6 +217,30 @@ public sealed class DatabaseServerTests
         rig.Api.Delete(held.Key);
         await rig.SettleAsync();
         Assert.Null(rig.Server);
+    }
+
+    [Theory]
+    [InlineData(false, 3)]
+    [InlineData(true, 1)]
+    public async Task An_earlier_client_cannot_destroy_the_database_of_a_manifest(bool isDeleted, int partCount)
+    {
+        var rig = await DatabaseRig.StartAsync();
+        if (isDeleted) rig.Delete();
+        await rig.SettleAsync();
+        var held = rig.Api.Create(Lease.Resource, TestPipeline.Parse("metadata: {name: shop.release}"));
+        ResourceDescriptor[] kinds = [Service.Resource, StatefulSet.Resource, PersistentVolumeClaim.Resource];
+        var parts = kinds.SelectMany(kind => rig.Api.All(kind)).ToList();
+        Assert.Equal(partCount, parts.Count);
+        foreach (var part in parts)
+        {
+            var error = Assert.Throws<ApiException>(() => rig.Api.Delete(part.Key));
+            Assert.Contains("use this release's client", error.Message);
+        }
+
+        var ofThisRelease = $"metadata: {{annotations: {{{DatabaseAnnotations.Delegated}: 'false'}}}}";
+        rig.Api.Patch(held.Key, TestPipeline.Parse(ofThisRelease));
+        foreach (var part in parts) rig.Api.Delete(part.Key);
+        Assert.Empty(rig.Api.All(StatefulSet.Resource));
     }
 
     [Theory]

@@ -12,9 +12,12 @@ namespace ControlPlane.Tests.Databases;
 /// <summary>Interrupts every operation. <see cref="SimulatedPostgres"/> fails as soon as a row is lost.</summary>
 public sealed class DatabaseSimulationTests
 {
-    private const string One = "replicas: 1", Three = "replicas: 3", Restore = "action: Restore, backup: first";
+    private const string One = "replicas: 1", Three = "replicas: 3";
+    private const string Restore = "action: Restore, backup: shop.postgres-17.at-latest";
 
     private static readonly int Seed = int.Parse(Environment.GetEnvironmentVariable("PROPERTY_SEED") ?? "1");
+
+    private static readonly int FaultCount = Enum.GetValues<Fault>().Length;
 
     private static readonly Dictionary<string, Case> Cases = new()
     {
@@ -65,26 +68,19 @@ public sealed class DatabaseSimulationTests
     }
 
     /// <summary>The seed chooses which of the faults follows which write.</summary>
-    [Fact(Explicit = true)]
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    [MemberData(nameof(Names))]
+    public Task An_operation_can_be_lost_after_every_write_with_failovers_in_between(string name) =>
+        InterruptEveryWriteAsync(Cases[name], Seed);
+
+    [Theory(Explicit = true)]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
-    public async Task Every_operation_can_be_lost_after_every_write_with_failovers_in_between()
+    [MemberData(nameof(Names))]
+    public async Task Each_of_the_other_faults_can_follow_every_write(string name)
     {
-        var failures = new List<string>();
-        foreach (var (name, change) in Cases)
-        {
-            var hasMore = true;
-            for (var write = 1; hasMore; write++)
-            {
-                var fault = (Fault)((write + Seed) % 4);
-                var error = await Xunit.Record.ExceptionAsync(
-                    async () => hasMore = await InterruptAsync(change, write, fault) || write < 8);
-                if (error is not null) failures.Add($"{name}, {fault} after write {write}: {error.Message}");
-                Assert.True(failures.Count < 10, string.Join('\n', failures));
-            }
-        }
-
-        Assert.True(failures.Count == 0, string.Join('\n', failures));
+        for (var offset = 1; offset < FaultCount; offset++) await InterruptEveryWriteAsync(Cases[name], Seed + offset);
     }
 
     [Theory]
@@ -137,10 +133,22 @@ public sealed class DatabaseSimulationTests
         return rig;
     }
 
-    /// <returns>Whether the operation had that many writes.</returns>
-    private static async Task<bool> InterruptAsync(Case change, int write, Fault fault)
+    private static async Task InterruptEveryWriteAsync(Case change, int seed)
     {
-        var rig = await PrepareAsync(change, Seed * 1000 + write, fault == Fault.ClientKilled);
+        var hasMore = true;
+        for (var write = 1; hasMore; write++)
+        {
+            var fault = (Fault)((write + seed) % FaultCount);
+            var error = await Xunit.Record.ExceptionAsync(
+                async () => hasMore = await InterruptAsync(change, seed, write, fault) || write < 8);
+            Assert.True(error is null, $"seed {seed}, {fault} after write {write}: {error}");
+        }
+    }
+
+    /// <returns>Whether the operation had that many writes.</returns>
+    private static async Task<bool> InterruptAsync(Case change, int seed, int write, Fault fault)
+    {
+        var rig = await PrepareAsync(change, seed * 1000 + write, fault == Fault.ClientKilled);
         var manifest = change.With(rig);
         var left = write;
         rig.Postgres.FailoversLeft = write < 8 ? 2 : 0;

@@ -210,7 +210,7 @@ internal sealed class DatabaseCommand(
                 throw new InputException($"this deletes the data of {engine.Name}; add --confirm {app.Store.Name}");
             }
 
-            await DatabaseSession.DestroyAsync(app, engine, stop);
+            await DatabaseDestruction.DestroyAsync(app, engine, stop);
             return ExitCode.Success;
         });
     }
