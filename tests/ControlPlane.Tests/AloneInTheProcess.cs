@@ -1,5 +1,5 @@
 namespace ControlPlane.Tests;
 
-/// <summary>The collection of tests that measure the process's memory or block its thread pool.</summary>
+/// <summary>The tests that measure the process's memory, block its thread pool, or have a short timeout.</summary>
 [CollectionDefinition(nameof(AloneInTheProcess), DisableParallelization = true)]
 public sealed class AloneInTheProcess;

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.CommandLine;
@@ -18,7 +19,7 @@ public sealed class StatusTests(DevServer server) : IClassFixture<DevServer>
         const string Cause = "deployment/big cannot be scheduled.*\n.*Insufficient cpu";
         await RunAsync(0, Manifest, "apply", "-");
         await Eventually.BecomesAsync(
-            () => RunAsync(0, null, "status"), status => status.Output.Contains("Insufficient cpu"), Timeout);
+            () => RunAsync(0, null, "status"), status => Regex.IsMatch(status.Output, Cause), Timeout);
 
         Assert.Matches(Cause, (await RunAsync(1, Manifest, "apply", "-", "--wait", "--timeout", "1s")).Error);
         Assert.Matches($"Problems:\n.*{Cause}", (await RunAsync(0, null, "describe", "deploy/big")).Output);

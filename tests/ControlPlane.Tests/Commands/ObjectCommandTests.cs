@@ -5,6 +5,8 @@ using ControlPlane.Tests.ApiServer;
 namespace ControlPlane.Tests.Commands;
 
 /// <summary>Commands and their completion against an API server without controllers or agents.</summary>
+/// <remarks>Completion offers nothing after 5 s, which a first request can exceed beside other tests.</remarks>
+[Collection(nameof(AloneInTheProcess))]
 public sealed class ObjectCommandTests(ServerFixture server) : IClassFixture<ServerFixture>, IAsyncLifetime
 {
     private const string Objects = """

@@ -102,5 +102,8 @@ internal sealed class SampleCluster(bool usesBinary) : IAsyncDisposable
         var revision = await PluginArchive.UploadAsync(client, "notes", Path.Combine(Repository.Root, Samples), stop);
         await PluginArchive.ActivateAsync(client, "notes", revision, stop);
         await WaitAsync("plugin describe notes", "Last error");
+
+        // The leader can store the state one round before the log.
+        await WaitAsync("plugin logs notes", "-- ");
     }
 }
