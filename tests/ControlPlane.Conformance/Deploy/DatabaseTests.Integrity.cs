@@ -128,25 +128,25 @@ public sealed partial class DatabaseTests
     [Trait("Part", "databases")]
     public async Task An_instance_of_0_5_works_before_and_after_its_restart()
     {
-        const string Pods = "kubectl get pods -l controlplane.dev/database -o jsonpath={..metadata.uid}";
         const string Count = "select count(*) from names";
         var old = Environment.GetEnvironmentVariable("RELEASE_BINARY_3dc7477c");
         Assert.SkipWhen(old is null, "run .ci/long databases");
         await StartReplicasAsync(machineCount: 1);
         await SetUpBackupsAsync();
-        WriteApp(Three.Replace("replicas: 3", "replicas: 1"));
+        WriteApp(One);
         await RunAsync($"{old} deploy --registries docker.io=http://{_pool.RegistryAddress} "
             + "--kubeconfig ../owner.kubeconfig");
         await SqlAsync(NamesIn("\"default\""));
-        var pods = await RunAsync(Pods);
+        await RunAsync($"{old} app db backup postgres");
+        var backup = await RunAsync(
+            "kubectl get volumebackups --sort-by .metadata.creationTimestamp -o name | tail -1 | cut -d/ -f2");
 
         await PrintsAsync("controlplane app status", "postgres +ready");
         Write("fix.txt", "new code");
-        Assert.Contains("app db restart postgres", await RunAsync("controlplane deploy"));
-        Assert.Equal(pods, await RunAsync(Pods));
-        await BackUpAsync();
+        Assert.Contains("app db restart postgres", await AdoptUnderTrafficAsync("controlplane deploy"));
         await SqlAsync("insert into names values ($$later$$)");
-        var restored = await RunAsync("controlplane app db restore postgres");
+        await BackUpAsync();
+        var restored = await RunAsync($"{RestoreCommand} --backup {backup}");
         Assert.Equal("2000", await SqlAsync(Count));
 
         await RunAsync("controlplane app db restart postgres");

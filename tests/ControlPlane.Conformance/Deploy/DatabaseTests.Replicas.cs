@@ -5,6 +5,7 @@ namespace ControlPlane.Conformance.Deploy;
 
 public sealed partial class DatabaseTests
 {
+    private const string One = "postgres: {version: 17, replicas: 1, image: 'patroni:17'}";
     private const string Three = "postgres: {version: 17, replicas: 3, image: 'patroni:17'}";
     private const string Primary = "kubectl get pods -l controlplane.dev/database-role=primary";
     private const string Members = "kubectl get pods -l controlplane.dev/database-member --no-headers";
@@ -125,10 +126,10 @@ public sealed partial class DatabaseTests
         await EveryMemberHasAsync("1,2,3");
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact(budgetSeconds: 900)]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
-    public async Task Replicas_follow_a_promotion_and_leave_nothing_when_destroyed()
+    public async Task Replicas_of_a_deploy_a_promotion_and_a_manifest_leave_nothing_when_destroyed()
     {
         await StartReplicasAsync(machineCount: 3);
         await DeployAsOwnerAsync(Three);
@@ -139,6 +140,10 @@ public sealed partial class DatabaseTests
             await RunAsync("controlplane app status -n production || true", isAdmin: true));
         await RunAsync("controlplane app destroy --confirm shop --kubeconfig ../production.kubeconfig");
         await NoMembersAsync("production");
+
+        await ApplyReplicasWithTheImageThatTheStatusNamesAsync();
+        await RunAsync("controlplane app db destroy postgres -a orders --confirm orders");
+        await NoMembersAsync("staging");
     }
 
     [SlowFact(budgetSeconds: 900)]
@@ -181,9 +186,8 @@ public sealed partial class DatabaseTests
     private async Task KeepTheThirdRowUntilItIsDiscardedAsync()
     {
         await AllMembersAsync();
-        var one = Three.Replace("replicas: 3", "replicas: 1");
         Assert.Contains("add --discard", await RunAsync("controlplane app db rebuild postgres b", 1));
-        Assert.Contains("the only copy of some rows", await DeployAsync(one, 1));
+        Assert.Contains("the only copy of some rows", await DeployAsync(One, 1));
         await RunAsync("controlplane app db undo postgres restore");
         await RunAsync("controlplane app db rebuild postgres c --discard");
         await AllMembersAsync();
@@ -195,27 +199,24 @@ public sealed partial class DatabaseTests
 
         await RunAsync("controlplane app db undo postgres restore --discard");
         await RunAsync("kubectl exec shop-postgres-b-0 -- test ! -e /data/replaced");
-        await DeployAsync(one);
+        await DeployAsync(One);
         Assert.Equal("1,2", await SqlAsync(Numbers));
     }
 
     [SlowFact(budgetSeconds: 900)]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
-    public async Task Replicas_finish_an_interrupted_restore()
+    public async Task Replicas_finish_an_interrupted_conversion_and_restore()
     {
         await StartReplicasAsync(machineCount: 3);
         await SetUpBackupsAsync();
-        await DeployAsOwnerAsync(Three);
+        await DeployAsync(One);
         await SqlAsync("create table t as select 1 n");
+        WriteApp(Three);
+        await InterruptAsync("controlplane deploy", "KILL", "grep -q 'copying the data' ../printed");
         await RunAsync("controlplane app db backup postgres");
         await SqlAsync("insert into t values (2)");
-        await RunAsync("""
-            controlplane app db restore postgres &
-            until kubectl get volumerestores -o name | grep -q .; do sleep 0.1; done; kill -KILL $!
-            """);
-        await PrintsAsync("sleep 1; kubectl get volumerestores -o jsonpath={..completionTime}", "Z");
-        await RunAsync("kubectl wait --for condition=Ready databaseserver/shop-postgres --timeout 230s");
+        await InterruptAsync(RestoreCommand, "INT", "kubectl get volumerestores -o name | grep -q .");
         await SqlAsync("insert into t values (9)");
         await EveryMemberHasAsync("1,9");
         await RunAsync("controlplane app db undo postgres restore");

@@ -6,7 +6,7 @@ namespace ControlPlane.Conformance.Deploy;
 public sealed partial class DatabaseTests
 {
     private const string Orders = "databaseserver/orders-postgres";
-    private const string DatabaseUids = "kubectl get pods -l controlplane.dev/database -o jsonpath={..metadata.uid}";
+    private const string RestoreCommand = "controlplane app db restore postgres";
 
     [SlowFact(budgetSeconds: 600)]
     public async Task A_manifest_gives_any_workload_a_database_that_outlasts_its_object()
@@ -34,70 +34,81 @@ public sealed partial class DatabaseTests
         await RunAsync("kubectl exec deploy/shop-worker -- busybox nc -w 20 orders-postgres 5432 -e busybox true");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact(budgetSeconds: 1200)]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
-    public async Task Replicas_of_a_manifest_take_new_passwords_and_lower_limits_and_survive_their_host()
+    public async Task Replicas_of_a_manifest_serve_only_their_clients_take_changes_and_survive_their_host()
     {
         await StartReplicasAsync(machineCount: 3);
-        await ApplyOrdersAsync(17, "patroni:17", "replicas: 3");
-        const string Url = "kubectl get secret orders-postgres-url -o jsonpath={.data.url} | base64 -d";
-        var leaked = await RunAsync(Url);
-        await RunAsync("controlplane app db rotate postgres -a orders");
-        const string Client = "kubectl exec deploy/writer -- /usr/lib/postgresql/17/bin/psql -Atc 'table t'";
-        await PrintsAsync($"{Client} \"$({Url})\"", "^42");
-        Assert.Contains("password authentication failed", await RunAsync($"{Client} '{leaked}'", 2));
+        await SetUpBackupsAsync();
+        await RunAsync("kubectl label node machine-2 controlplane.dev/ingress=true", isAdmin: true);
+        Write("../orders.yaml", OrdersSite);
+        await RunAsync($"kubectl apply -f ../orders.yaml; kubectl wait --for condition=Ready {Orders} --timeout 230s");
+        Assert.Equal("42", await PutAsync(42, machine: 1));
+        await OnlyAListedChartReadsAsync("42");
+        var read = await DeployReaderAsync();
+        Assert.StartsWith("42", await RunAsync(read));
+        await AnotherTeamCannotRestoreAsync();
+
+        var leaked = await RunAsync("controlplane app config get DATABASE_URL");
+        await RunAsync("controlplane app db rotate postgres -a orders; kubectl rollout restart deploy/web");
+        Assert.StartsWith("42", await RunAsync(read));
+        Assert.Contains("password authentication failed", await RunAsync(read.Replace("$DATABASE_URL", leaked), 2));
 
         await RunAsync($"kubectl patch {Orders} --type merge -p 'spec: {{parameters: {{max_connections: \"50\"}}}}'");
         await RunAsync($"kubectl wait --for condition=Ready {Orders} --timeout 230s");
+        await RunAsync("kubectl rollout status deploy/web");
         await PrintsAsync("sleep 1; kubectl get cm orders-postgres-sync -o jsonpath={..sync_standby}", "0,.*0");
         var node = await RunAsync($"{Primary} -o jsonpath={{..nodeName}}");
         _pool.CutPower(node);
-        await PrintsAsync($"sleep 1; {Primary} -o jsonpath={{..nodeName}}", $@"^(?!{node})machine-\d\z");
-        Assert.Equal("42\n50", await SqlAsync("table t; show max_connections", "-a orders"));
+        Assert.Equal("42,43", await PutAsync(43, machine: node == "machine-1" ? 2 : 1));
+        Assert.Equal("50", await SqlAsync("show max_connections", "-a orders"));
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact(budgetSeconds: 1200)]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_of_0_5_are_adopted_and_every_killed_command_is_finished()
     {
         var old = Environment.GetEnvironmentVariable("RELEASE_BINARY_3dc7477c");
-        Assert.SkipWhen(old is null, "run .ci/long replicas");
+        var older = Environment.GetEnvironmentVariable("RELEASE_BINARY_7fefa6d0");
+        Assert.SkipWhen(old is null || older is null, "run .ci/long replicas");
         await StartReplicasAsync(machineCount: 3);
         await SetUpBackupsAsync();
         WriteApp(Three);
         await RunAsync($"{old} deploy --kubeconfig ../owner.kubeconfig");
         await SqlAsync("create table t as select 1 n");
         await RunAsync($"{old} app db backup postgres");
-        var pods = await RunAsync(DatabaseUids);
-        await RunAsync($"controlplane deploy; {old} deploy");
-        Assert.Equal(pods, await RunAsync(DatabaseUids));
         await SqlAsync("insert into t values (2)");
+        await AdoptUnderTrafficAsync($"controlplane deploy; {old} deploy");
 
-        await KillAsync("controlplane app db restore postgres", "3/3");
+        const string IsStopping = $"kubectl wait --for jsonpath={{.metadata.deletionTimestamp}} {DatabasePod}";
+        await InterruptAsync(RestoreCommand, "KILL", $"{IsStopping} --timeout 3m");
         await EveryMemberHasAsync("1");
-        await KillAsync("controlplane app db rebuild postgres b", "3/3");
+
+        // The first change scales it to 0, for too short a time to poll for.
+        const string Generation = "kubectl get sts shop-postgres-b -o jsonpath={.metadata.generation}";
+        const string Volume = "kubectl get pod shop-postgres-b-0 -o jsonpath={..claimName} | "
+            + "xargs kubectl get pvc -o jsonpath={.spec.volumeName}";
+        var generation = await RunAsync(Generation);
+        var volume = await RunAsync(Volume);
+        await InterruptAsync("controlplane app db rebuild postgres b", "KILL", $"[ $({Generation}) != {generation} ]");
+        Assert.NotEqual(volume, await RunAsync(Volume));
+
+        // A client of 0.4 would replace the volume of a standby.
         await RunAsync($"kubectl delete {DatabasePod}");
+        await PrintsAsync($"sleep 1; {Primary} -o name", @"^pod/shop-postgres-[bc]-0\z");
         await SqlAsync("insert into t values (3)");
-        WriteApp(Three.Replace("replicas: 3", "replicas: 1"));
-        await KillAsync("controlplane deploy", "1/1");
+        Assert.Contains("with this release's client", await RunAsync($"{older} app db restore postgres", 1));
+
+        WriteApp(One);
+        await InterruptAsync("controlplane deploy", "INT", "! kubectl get sts shop-postgres-c >/dev/null", members: 1);
         await SqlAsync("insert into t values (4)");
         WriteApp(Three);
-        await KillAsync("controlplane deploy", "3/3");
+        await InterruptAsync("controlplane deploy", "KILL", "grep -q restarting ../printed");
         await EveryMemberHasAsync("1,3,4");
         await RunAsync($"{old} app db destroy postgres --confirm shop");
         await PrintsAsync("sleep 1; kubectl get databaseservers", "^No resources");
-
-        async Task KillAsync(string command, string members)
-        {
-            await RunAsync($$"""
-                {{command}} &
-                until kubectl get databaseservers | grep -q Updating; do kill -0 $!; sleep 0.5; done; kill -KILL $!
-                """);
-            await PrintsAsync("sleep 3; kubectl get databaseservers", $"Ready .* {members}");
-            Assert.Equal("", await RunAsync("kubectl get databaseservers -o jsonpath={..failure}"));
-        }
     }
 
     [SlowFact(budgetSeconds: 900)]
@@ -149,6 +160,58 @@ public sealed partial class DatabaseTests
         Assert.StartsWith($"1,2\n{postgres}", await SqlAsync($"{Numbers}; show server_version"));
         Assert.Contains("previous settings",
             await DeployAsync($"postgres: {{version: {postgres}, parameters: {{work_mem: much}}}}", 1));
+    }
+
+    // Returns the output of the deploy. The client reconnects for each row, and exits at its first error.
+    private async Task<string> AdoptUnderTrafficAsync(string deploy)
+    {
+        const string Starts = $$"""
+            for pod in $(kubectl get pods -l controlplane.dev/database -o name); do
+              kubectl exec $pod -- {{Psql}} -c 'select pg_postmaster_start_time()'
+            done
+            """;
+        Assert.StartsWith("No resources", await RunAsync("kubectl get databaseservers"));
+        var starts = await RunAsync(Starts);
+        await SqlAsync("create table traffic (n serial)");
+        Write("../acknowledged", "");
+        Write("../write.sql", "insert into traffic default values returning n;\n\\connect\n");
+        var traffic = RunAsync($"""
+            url=$(controlplane app config get DATABASE_URL)
+            while cat ../write.sql 2>/dev/null; do sleep 0.3; done | kubectl exec -i {DatabasePod} -- \
+              /usr/lib/postgresql/17/bin/psql "$url" -qAt -v ON_ERROR_STOP=1 >>../acknowledged
+            """);
+        await await Task.WhenAny(traffic, WaitForWritesAsync());
+        var printed = await RunAsync(deploy);
+        await RunAsync("kubectl wait --for condition=Ready databaseserver/shop-postgres");
+        await await Task.WhenAny(traffic, WaitForWritesAsync());
+        File.Delete(_pool.Scratch["write.sql"]);
+        await traffic;
+
+        Assert.Equal(Acknowledged()[^1], await SqlAsync("select count(*) from traffic"));
+        Assert.Equal(starts, await RunAsync(Starts));
+        Assert.Equal("DatabaseServer",
+            await RunAsync("kubectl get sts shop-postgres -o jsonpath={.metadata.ownerReferences..kind}"));
+        return printed;
+    }
+
+    // Signals a command once the condition holds, and returns when the database commits again through the app's URL.
+    private async Task InterruptAsync(string command, string signal, string condition, int members = 3)
+    {
+        Write("../printed", "");
+
+        // A background job would otherwise ignore SIGINT.
+        await RunAsync($"""
+            trap 'cat ../printed' EXIT
+            env --default-signal=INT {command} >../printed 2>&1 &
+            until {condition}; do kill -0 $!; sleep 0.5; done
+            kill -{signal} $!; ! wait $!
+            """);
+        await PrintsAsync("sleep 3; kubectl get databaseservers", $"Blocked|Ready .* {members}/{members}");
+        Assert.Equal("", await RunAsync("kubectl get databaseservers -o jsonpath={..failure}{..repairFailure}"));
+        var url = await RunAsync("controlplane app config get DATABASE_URL");
+        await PrintsAsync($"kubectl exec {DatabasePod} -- /usr/lib/postgresql/17/bin/psql "
+            + $"'{url}&connect_timeout=5' -qc 'update t set n = n' && echo committed", "^committed");
+        await PrintsAsync("controlplane app status", "postgres +ready");
     }
 
     // Returns once a Deployment has stored a row.
