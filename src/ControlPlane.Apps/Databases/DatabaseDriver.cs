@@ -88,8 +88,22 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
     /// <param name="database">For an upgrade or its undo, with the wanted version and image.</param>
     public async Task RunAsync(DatabaseObjects database, DatabaseRequest request)
     {
+        var before = await FindAsync(Store, database.Name, stop);
         var requested = await TryRequestAsync(database, request);
-        Report(database, await (requested is null ? RunLocallyAsync(database, request) : FollowAsync(requested)));
+        var result = await (requested is null ? RunLocallyAsync(database, request) : FollowAsync(requested));
+        if (result.Failure is not null && requested is not null && before is not null) await ResetVersionAsync(before);
+        Report(database, result);
+    }
+
+    // After a failed upgrade, applying a manifest without an image would not remove the one of that attempt.
+    private async Task ResetVersionAsync(DatabaseServer before)
+    {
+        var server = await Store.Client.GetAsync<DatabaseServer>(Store.Namespace, before.Metadata.Name, stop);
+        var version = before.Spec.Version;
+        if (server.Status.Version != version || server.Spec.Version == version) return;
+        var spec = new JsonObject { ["version"] = version, ["image"] = before.Spec.Image };
+        spec.Restore("request", SpecOf(new DatabaseServerSpec { Request = NewApply() }));
+        await FollowAsync(await Store.Client.MergePatchAsync(server.ToKey(), new JsonObject { ["spec"] = spec }, stop));
     }
 
     private static DatabaseRequest NewApply() =>
@@ -140,10 +154,23 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
     {
         var wanted = requested.As<DatabaseServer>();
         var engine = wanted.Spec.Engine;
-        var token = wanted.Spec.Request!.Token;
+        try
+        {
+            return await FollowAsync(requested.Key, engine, wanted.Spec.Request!.Token);
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            context.Error.WriteLine($"{engine}: the cluster finishes this change; see `controlplane get "
+                + $"databaseservers -n {Store.Namespace}`");
+            throw;
+        }
+    }
+
+    private async Task<DatabaseOperation> FollowAsync(ResourceKey key, string engine, string? token)
+    {
         while (true)
         {
-            var server = (await Store.Client.GetAsync(requested.Key, stop)).As<DatabaseServer>();
+            var server = (await Store.Client.GetAsync(key, stop)).As<DatabaseServer>();
             var status = server.Status;
             if (status.LastOperation is { } last && last.Request.Token == token) return last;
             var own = status.Operation?.Request.Token == token ? status.Operation : null;

@@ -19,6 +19,7 @@ internal static class CommonSteps
     // A pod that takes longer is on a node that does not respond.
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
 
+    private static readonly TimeSpan CreationTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan SchedulingTimeout = TimeSpan.FromSeconds(90);
     private static readonly TimeSpan MemberTimeout = TimeSpan.FromMinutes(2);
 
@@ -121,12 +122,17 @@ internal static class CommonSteps
     /// <summary>Fails if the pod crashes, or gets no node.</summary>
     public static DatabaseStep AwaitPod(this DatabaseWorld world, string name)
     {
-        var pod = world.Snapshot.Find<Pod>(name);
-        if (pod is not { IsBound: true })
+        if (world.Snapshot.Find<Pod>(name) is not { } pod)
         {
-            var cause = pod is null ? $"was not created; see `controlplane get events -n {world.Declared.Namespace}`"
-                : $"is not scheduled: {pod.Status.Conditions.Find("PodScheduled")?.Message}";
-            var failure = new Fail($"{world.Engine} failed: pod/{name} {cause}");
+            var rejection = new Fail($"{world.Engine} failed: pod/{name} was not created, as when it exceeds a quota; "
+                + $"see `controlplane get events -n {world.Declared.Namespace}`");
+            return world.WaitAtMost($"the creation of pod/{name}", CreationTimeout, rejection);
+        }
+
+        if (!pod.IsBound)
+        {
+            var cause = pod.Status.Conditions.Find("PodScheduled")?.Message;
+            var failure = new Fail($"{world.Engine} failed: pod/{name} is not scheduled: {cause}");
             return world.WaitAtMost($"a node for pod/{name}", SchedulingTimeout, failure);
         }
 
