@@ -89,11 +89,13 @@ internal static class CommonSteps
         Delete(Pod.Resource, world.Snapshot.Find(Pod.Resource, world.PodNameOf(member)));
 
     /// <summary>Also on a lost node: the pod's token ends with it, so its Patroni can no longer take part.</summary>
-    public static DatabaseStep? RemovePod(this DatabaseWorld world, string member)
+    public static DatabaseStep? RemovePod(this DatabaseWorld world, string member) =>
+        world.RemovePodNamed(world.PodNameOf(member));
+
+    public static DatabaseStep? RemovePodNamed(this DatabaseWorld world, string name)
     {
-        var name = world.PodNameOf(member);
         if (world.Snapshot.Find(Pod.Resource, name) is not { } pod) return null;
-        return world.DeletePod(member)
+        return Delete(Pod.Resource, pod)
             ?? world.WaitAtMost($"pod/{name} to stop", StopTimeout, new Write(Verb.ForceDelete, Pod.Resource, pod));
     }
 

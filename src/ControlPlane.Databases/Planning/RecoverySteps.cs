@@ -17,7 +17,8 @@ internal static class RecoverySteps
 {
     private const string First = DatabaseMembers.First;
 
-    private const string NotPrimary = "nothing was restored, because the primary has changed or is lost; try again";
+    private const string NotPrimary =
+        "nothing was restored, because the primary has changed or is lost; try again in a minute";
 
     private static readonly TimeSpan Retention = PreviousClaim.RetentionDays * TimeSpan.FromDays(1);
 

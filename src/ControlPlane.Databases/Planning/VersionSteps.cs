@@ -99,7 +99,7 @@ internal static class VersionSteps
         if (target.Version < world.Database.Version) return new Fail(target.MismatchWith(world.Database.Version));
         if ((RequireSingle(world) ?? DeleteAttempt(world)) is { } first) return first;
         var claim = world.FindClaim(target.Claim);
-        if (PodOf(world) is not null || claim.IsTerminating()) return new Wait("the deletion of an earlier attempt");
+        if (claim.IsTerminating()) return new Wait("the deletion of an earlier attempt");
         if (claim is not null)
         {
             return new Fail($"claim {target.Claim} exists, and may have rows of its own; to upgrade again, delete it");
@@ -112,7 +112,9 @@ internal static class VersionSteps
     private static Fail? RequireSingle(DatabaseWorld world) => world.IsFirstAMember || world.SharedHistory is not null
         ? new Fail("only a single instance changes its major version; first set replicas to 1") : null;
 
-    private static DatabaseStep? DeleteAttempt(DatabaseWorld world) => Delete(Pod.Resource, PodOf(world))
+    // The server's pod gets the capacity back only if it is created after this one is gone.
+    private static DatabaseStep? DeleteAttempt(DatabaseWorld world) =>
+        world.RemovePodNamed(world.Declared.UpgradePodName)
         ?? world.Claims.Where(claim => claim.Annotation(DatabaseAnnotations.Upgrade) == Incomplete)
             .Where(claim => !DatabaseWorld.IsLabeledWithVersion(claim))
             .FirstStep(claim => Delete(PersistentVolumeClaim.Resource, claim));
@@ -157,6 +159,7 @@ internal static class VersionSteps
         spec["restartPolicy"] = "Never";
         var pod = world.Declared.NewObject(Pod.Resource, world.Declared.UpgradePodName);
         pod.Metadata().Restore("annotations", next.Object("spec", "template", "metadata")!);
+        pod.Annotate(DatabaseAnnotations.StandsInFor, world.PodNameOf(First));
         pod["spec"] = spec;
         return pod;
     }

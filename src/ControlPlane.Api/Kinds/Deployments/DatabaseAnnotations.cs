@@ -18,6 +18,9 @@ internal static class DatabaseAnnotations
     /// <summary>On a claim that is not current: <c>incomplete</c> during an upgrade, or <c>replaced</c>.</summary>
     public const string Upgrade = "controlplane.dev/database-upgrade";
 
+    /// <summary>On an upgrade's pod: the stopped pod whose capacity it takes over, and returns afterward.</summary>
+    public const string StandsInFor = "controlplane.dev/database-stands-in-for";
+
     /// <summary>
     /// On an app's lock: <c>true</c> if its holder leaves the databases to the controller, which otherwise pauses. The
     /// lock of an earlier client lacks it.

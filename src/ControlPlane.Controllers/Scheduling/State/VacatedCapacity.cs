@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 
@@ -5,7 +6,8 @@ namespace ControlPlane.Controllers.Scheduling.State;
 
 /// <summary>
 /// Keeps the capacity of a StatefulSet's pod for its successor, which is created only once the pod has exited. Until
-/// then, the old record stays on its node, where preemption treats it as a nomination.
+/// then, the old record stays on its node, where preemption treats it as a nomination. One stand-in, which upgrades
+/// a database, can use that capacity in between.
 /// </summary>
 internal sealed class VacatedCapacity(ClusterState state, RoundPlacer placer)
 {
@@ -18,7 +20,7 @@ internal sealed class VacatedCapacity(ClusterState state, RoundPlacer placer)
     public bool TryKeep(ScheduledPod pod)
     {
         if (pod.IsVacated) return true;
-        if (!IsMember(pod) || !HasRivals() || _vacancies.ContainsKey(pod.Pod.Key)) return false;
+        if (!IsMember(pod) || !HasRivals() || _vacancies.ContainsKey(PlaceOf(pod))) return false;
         var nominated = state.PodsOn(pod.NodeName!)
             .Where(other => other is { Phase: SchedulingPhase.Nominated, IsReserving: false }).ToList();
 
@@ -27,14 +29,18 @@ internal sealed class VacatedCapacity(ClusterState state, RoundPlacer placer)
 
         // They took the terminating pod's capacity for free, and must now have the right to it.
         nominated.ForEach(state.Release);
-        _vacancies.Add(pod.Pod.Key, new Vacancy(pod, state.Usage.Now + Lifetime));
+        var place = PlaceOf(pod);
+        _vacancies.Add(place, new Vacancy(place, pod, state.Usage.Now + Lifetime));
         state.MarkVacated(pod);
         return true;
     }
 
     public void OnArrival(ScheduledPod pod)
     {
-        if (_vacancies.Count > 0 && _vacancies.TryGetValue(pod.Pod.Key, out var vacancy)) vacancy.Successor = pod;
+        if (_vacancies.Count == 0 || !_vacancies.TryGetValue(PlaceOf(pod), out var vacancy)) return;
+
+        // Otherwise, batch pods could pass their capacity on, ahead of every queue.
+        if (pod.IsService || vacancy.Pod.IsService) vacancy.Successor = pod;
     }
 
     /// <summary>Frees the capacity that was preempted, has expired, or whose successor has a node.</summary>
@@ -62,20 +68,31 @@ internal sealed class VacatedCapacity(ClusterState state, RoundPlacer placer)
         return null;
     }
 
-    private bool IsMember(ScheduledPod pod) =>
-        pod is { Phase: SchedulingPhase.Bound, IsService: true, IsVictim: false, Gang: null, Class.IsRevocable: false }
-        && pod.Pod.As<Pod>().Metadata.ControllerRef?.Kind == "StatefulSet" && !state.IsStranded(pod);
+    private static ResourceKey PlaceOf(ScheduledPod pod) =>
+        new(Pod.Resource, pod.Pod.Namespace, ReplacedNameOf(pod) ?? pod.Pod.Name);
+
+    private static bool IsStandIn(ScheduledPod pod) => ReplacedNameOf(pod) is not null;
+
+    private static string? ReplacedNameOf(ScheduledPod pod) =>
+        pod.Pod.As<Pod>().Metadata.Annotations?.GetValueOrDefault(DatabaseAnnotations.StandsInFor);
+
+    private bool IsMember(ScheduledPod pod)
+    {
+        if (pod is not { Phase: SchedulingPhase.Bound, IsVictim: false, Gang: null }) return false;
+        var isOfSet = pod.IsService && pod.Pod.As<Pod>().Metadata.ControllerRef?.Kind == "StatefulSet";
+        return (isOfSet || IsStandIn(pod)) && !pod.Class.IsRevocable && !state.IsStranded(pod);
+    }
 
     private bool HasRivals() =>
         state.Waiting.Any() || state.Frameworks.All.Count > 0 || state.InFlight(SchedulingPhase.Nominated).Count > 0;
 
     private void Free(Vacancy vacancy)
     {
-        _vacancies.Remove(vacancy.Pod.Pod.Key);
+        _vacancies.Remove(vacancy.Place);
         state.Untrack(vacancy.Pod);
     }
 
-    private sealed record Vacancy(ScheduledPod Pod, DateTimeOffset Until)
+    private sealed record Vacancy(ResourceKey Place, ScheduledPod Pod, DateTimeOffset Until)
     {
         public ScheduledPod? Successor { get; set; }
     }

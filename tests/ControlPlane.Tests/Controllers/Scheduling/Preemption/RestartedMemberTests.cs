@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Scheduling.State;
 
@@ -31,6 +33,22 @@ public sealed class RestartedMemberTests : IDisposable
             Assert.Single(_cluster.Running("broker"));
             Assert.Equal(3, _cluster.Running("batch").Count);
         }
+    }
+
+    [Fact]
+    public async Task One_stand_in_takes_the_capacity_over_and_returns_it()
+    {
+        await FillAsync();
+        await StopBrokerAsync();
+        await AddStandInAsync("upgrade");
+        await WaitAsync(TimeSpan.FromMinutes(20));
+        _cluster.Remove(Assert.Single(_cluster.Running("upgrade")));
+        await AddStandInAsync("second");
+        Assert.Empty(_cluster.Running("second"));
+        _cluster.Api.Create(Pod.Resource, Broker.PodDocument("broker-001"));
+        await _cluster.StepAsync();
+        Assert.Single(_cluster.Running("broker"));
+        Assert.Equal(3, _cluster.Running("batch").Count);
     }
 
     [Fact]
@@ -68,6 +86,16 @@ public sealed class RestartedMemberTests : IDisposable
         _cluster.Add(Broker);
         await _cluster.StepAsync();
         _cluster.Add(Batch, 10);
+        await _cluster.StepAsync();
+    }
+
+    private async Task AddStandInAsync(string name)
+    {
+        var app = Batch with { Name = name };
+        _cluster.Add(app, 0);
+        var pod = app.PodDocument($"{name}-001");
+        pod.Metadata().ObjectOrNew("annotations")[DatabaseAnnotations.StandsInFor] = "broker-001";
+        _cluster.Api.Create(Pod.Resource, pod);
         await _cluster.StepAsync();
     }
 
