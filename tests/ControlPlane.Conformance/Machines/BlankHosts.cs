@@ -12,7 +12,8 @@ internal sealed class BlankHosts : IAsyncDisposable
     private const string Shell = "unset CONTROLPLANE_RUNTIME CONTROLPLANE_KUBELET_DIR KUBECONFIG http_proxy "
         + "https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY; export PATH=/run/bin:$PATH; cd /run/home; exec 2>&1";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(200);
+    // Longer than the timeout of a deploy, so that the command reports its own error.
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(6);
 
     private readonly List<BinaryProcess> _hosts = [];
     private BinaryProcess? _switch;

@@ -2,51 +2,52 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;
 
-/// <summary>Runs the upgrade page on three hosts of release 0.5, while a fourth requests the app from each.</summary>
-public sealed class UpgradePageTests(ITestOutputHelper output) : ShopHosts(output, "docs/operations/upgrade.md")
+/// <summary>
+/// Runs the upgrade page on three hosts of release 0.5. A fourth requests the app <c>shop</c> from each, writes to the
+/// replicated database of the app <c>orders</c>, and records which Jobs of a backlog have run.
+/// </summary>
+public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHosts(output, "docs/operations/upgrade.md")
 {
     private const int Visitor = 4;
+    private const string Deploy = "env $(cat /etc/default/controlplane-agent) controlplane deploy";
 
-    [SlowFact(budgetSeconds: 1500)]
+    [SlowFact(budgetSeconds: 1800)]
     [Trait("Suite", "Long")]
     [Trait("Part", "hosts")]
-    public async Task An_app_serves_every_request_through_an_upgrade_a_rollback_and_the_switch()
+    public async Task No_page_row_or_job_is_lost_in_an_upgrade_a_rollback_and_the_switch()
     {
         var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_3dc7477c");
         Assert.SkipWhen(released is null, "RELEASE_BINARY_3dc7477c is not set; run .ci/long hosts");
+        AddOrdersImages();
         await StartAsync(serverCount: 3, released);
         await UntilProxiesRunAsync(released);
-        await Hosts.OkAsync(Visitor, """
-            while sleep 0.2; do
-              curl -sSm 20 -H 'Host: shop.test' '10.0.0.[1-3]' || true
-            done < /dev/null > responses 2>&1 &
-            """);
+        await StartTrafficAsync();
+        await StartBacklogAsync();
+        await AssertProgressAsync();
+        var backups = await BackUpAsync();
 
+        // Everything that the page and the changelog allow before a rollback.
         var steps = BlocksOf("Upgrade", 4);
         await UpgradeAsync(steps);
-        for (var host = 1; host <= 3; host++)
-        {
-            await Hosts.OkAsync(host, BlocksOf("Roll back", 1)[0]);
-            await UseBinaryAsync(host, released);
-        }
-
-        await UntilProxiesRunAsync(released);
-        await AssertDataAsync();
-        await RunAsync("controlplane app db backup -a shop postgres");
+        await SubmitJobsAsync(5);
+        await RunAsync("controlplane app db restart -a orders postgres");
+        await AssertProgressAsync();
+        await RollBackAsync(released);
 
         await UpgradeAsync(steps);
-        await RunAsync($"{steps[2]}\n{steps[3]}");
+        await RunAsync(steps[3]);
         await UntilAsync(1, $"{Admin}controlplane member list", "version floor 7");
-        await RunAsync($"""
-            env $(cat /etc/default/controlplane-agent) controlplane deploy shop
-            controlplane app db restart -a shop postgres
-            {Sql} 'delete from orders'
-            controlplane app db restore -a shop postgres
-            """);
-        await AssertDataAsync();
+        await RunAsync($"{Deploy} shop\n{DeployOrders}");
+        await RunAsync("kubectl wait --for condition=Ready databaseservers shop-postgres orders-postgres");
+        await RunAsync("controlplane app db restart -a shop postgres");
+        await AssertProgressAsync();
 
-        var responses = await Hosts.OkAsync(Visitor, "sort responses | uniq -c");
-        TestContext.Current.TestOutputHelper!.WriteLine(responses);
+        await AssertEachJobRunsOnceAsync();
+        await StopWritesAsync();
+        await AssertStoredAsync(await AcknowledgedRowsAsync());
+        await RestoreDatabasesAsync(backups);
+        var responses = await ReportAsync("sort responses | uniq -c");
+        await RestoreClusterAsync(backups);
         Assert.Matches(@"^ *\d{3,} good\n$", responses);
     }
 
@@ -61,7 +62,59 @@ public sealed class UpgradePageTests(ITestOutputHelper output) : ShopHosts(outpu
         }
 
         await UntilProxiesRunAsync(BinaryProcess.BinaryPath);
+        await RunAsync(steps[2]);
+        await AssertProgressAsync();
+    }
+
+    private async Task RollBackAsync(string released)
+    {
+        for (var host = 1; host <= 3; host++)
+        {
+            await Hosts.OkAsync(host, BlocksOf("Roll back", 1)[0]);
+            await UseBinaryAsync(host, released);
+        }
+
+        await UntilProxiesRunAsync(released);
+        await AssertProgressAsync();
+        await RunAsync($"""
+            {DeployOrders}
+            controlplane app db backup -a orders postgres
+            controlplane app db backup -a shop postgres
+            """);
+    }
+
+    private async Task<OldBackups> BackUpAsync()
+    {
+        var rows = await AcknowledgedRowsAsync();
+        await RunAsync("controlplane app db backup -a orders postgres; controlplane backup now");
+        var database = await RunAsync(
+            "kubectl get volumebackups --sort-by .metadata.creationTimestamp -o name | grep -o 'orders.*' | tail -1");
+        var cluster = await RunAsync($"controlplane backup list {Backups} --identity backup.key | tail -1");
+        return new OldBackups(cluster.Split(' ')[0], database.Trim(), rows, _jobCount);
+    }
+
+    private async Task RestoreDatabasesAsync(OldBackups backups)
+    {
+        await RunAsync($"{Sql} 'delete from orders'; controlplane app db restore -a shop postgres");
         await AssertDataAsync();
+        await RunAsync($"""
+            {OrdersSql} 'delete from orders'
+            controlplane app db restore -a orders postgres --backup {backups.OrdersName}
+            {OrdersSql} 'insert into orders values (0)'
+            """);
+        await AssertStoredAsync(["0", .. backups.Rows]);
+    }
+
+    private async Task RestoreClusterAsync(OldBackups backups)
+    {
+        Copy("backup.key", to: Visitor);
+        for (var host = 1; host <= 3; host++) await Hosts.DestroyAsync(host);
+        AdminHost = Visitor;
+        await RunAsync($"controlplane setup --restore {backups.ClusterFile} --identity backup.key");
+        Assert.Equal($"{backups.JobCount}\n", await RunAsync("controlplane get jobs -n batch | grep -c ^job-"));
+
+        // The pods of the deleted nodes are replaced only after their quarantine.
+        await UntilAsync(Visitor, $"curl -sm 3 -H 'Host: shop.test' 10.0.0.{Visitor}", "^good\n$", ProgressTimeout);
     }
 
     private async Task UntilProxiesRunAsync(string binary)
@@ -74,4 +127,7 @@ public sealed class UpgradePageTests(ITestOutputHelper output) : ShopHosts(outpu
         var compare = $@"for id in $(ss -Hltnp sport 80 | grep -Po 'pid=\K\d+'); do cmp {files} && echo same; done";
         for (var host = 1; host <= 3; host++) await UntilAsync(host, compare, "^same\n$");
     }
+
+    /// <summary>Backups from before the upgrade, with what they must contain.</summary>
+    private sealed record OldBackups(string ClusterFile, string OrdersName, string[] Rows, int JobCount);
 }
