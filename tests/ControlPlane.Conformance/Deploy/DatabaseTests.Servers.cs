@@ -6,6 +6,7 @@ namespace ControlPlane.Conformance.Deploy;
 public sealed partial class DatabaseTests
 {
     private const string Orders = "databaseserver/orders-postgres";
+    private const string Shop = "databaseserver/shop-postgres";
     private const string RestoreCommand = "controlplane app db restore postgres";
 
     [SlowFact(budgetSeconds: 600)]
@@ -114,8 +115,10 @@ public sealed partial class DatabaseTests
     [SlowFact(budgetSeconds: 900)]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
-    public async Task A_database_takes_a_minor_and_a_major_release_and_returns()
+    public async Task A_database_takes_a_minor_and_a_major_release_returns_and_outlasts_its_app_for_other_clients()
     {
+        var old = Environment.GetEnvironmentVariable("RELEASE_BINARY_3dc7477c");
+        Assert.SkipWhen(old is null, "run .ci/long databases");
         PatroniImage.AddTo(_pool.Registry);
         var (postgres, _) = await StartAsync(machineCount: 1);
 
@@ -149,6 +152,14 @@ public sealed partial class DatabaseTests
         await RunAsync($"CONTROLPLANE_REGISTRIES={mirrors} controlplane app db update postgres");
         Assert.Equal("fixed", await RunAsync("kubectl exec shop-postgres-0 -- cat /fix"));
 
+        // The upgrade must not run the app's code as a superuser.
+        await SqlAsync("""
+            create function is_app() returns bool language plpgsql as $f$ begin
+              if current_user <> $$app$$ or session_user <> $$app$$ then raise $$runs as %$$, session_user; end if;
+              return true;
+            end $f$;
+            alter table t add check (is_app())
+            """);
         const string Upgrade = "controlplane app db upgrade postgres 17 --image";
         Assert.Contains("the image has", await RunAsync($"{Upgrade} postgres:{postgres}", 1));
         await SqlAsync("insert into t values (2)");
@@ -158,8 +169,37 @@ public sealed partial class DatabaseTests
         Assert.Contains("the data is of version 17", await RunAsync("controlplane deploy", 1));
         await ReturnAsync(printed);
         Assert.StartsWith($"1,2\n{postgres}", await SqlAsync($"{Numbers}; show server_version"));
+        await RotateWithKubectlAsync();
         Assert.Contains("previous settings",
             await DeployAsync($"postgres: {{version: {postgres}, parameters: {{work_mem: much}}}}", 1));
+        await NoDestroyOfAnAppDeletesASharedDatabaseAsync(old, postgres);
+    }
+
+    private async Task RotateWithKubectlAsync()
+    {
+        const string Warning = "has a password that was replaced";
+        await RunAsync($$$"""
+            token=$(kubectl get {{{Shop}}} -o jsonpath={.status.requestToken})
+            kubectl patch {{{Shop}}} --type merge -p "spec: {request: {token: $token, action: Rotate}}"
+            kubectl wait --for jsonpath={.status.lastOperation.request.token}=$token {{{Shop}}} --timeout 3m
+            """);
+        Assert.Contains(Warning, await RunAsync("controlplane app status"));
+        Assert.DoesNotContain(Warning, await RunAsync("controlplane deploy; controlplane app status"));
+    }
+
+    private async Task NoDestroyOfAnAppDeletesASharedDatabaseAsync(string oldClient, int postgres)
+    {
+        const string Parts = "kubectl get sts,pvc,secrets,services,netpol,cm -l controlplane.dev/database "
+            + "-o jsonpath={..metadata.uid}{..deletionTimestamp}";
+        await RunAsync($"kubectl patch {Shop} --type merge -p 'spec: {{clients: [{{app: other}}]}}'");
+        await ApplyOrdersAsync(postgres, $"postgres:{postgres}", "size: 1Gi");
+        var parts = await RunAsync(Parts);
+        Assert.Contains("use this release's client",
+            await RunAsync($"{oldClient} app destroy -a orders --confirm orders", 1));
+        Assert.Contains("shop-postgres stays, because", await RunAsync("controlplane app destroy --confirm shop"));
+        Assert.Equal(parts, await RunAsync(Parts));
+        Assert.Equal("42", await SqlAsync("table t", "-a orders"));
+        Assert.Equal("1,2", await SqlAsync(Numbers));
     }
 
     // Returns the output of the deploy. The client reconnects for each row, and exits at its first error.
@@ -182,7 +222,7 @@ public sealed partial class DatabaseTests
             """);
         await await Task.WhenAny(traffic, WaitForWritesAsync());
         var printed = await RunAsync(deploy);
-        await RunAsync("kubectl wait --for condition=Ready databaseserver/shop-postgres");
+        await RunAsync($"kubectl wait --for condition=Ready {Shop}");
         await await Task.WhenAny(traffic, WaitForWritesAsync());
         File.Delete(_pool.Scratch["write.sql"]);
         await traffic;
