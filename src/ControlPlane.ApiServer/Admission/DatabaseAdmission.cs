@@ -76,6 +76,12 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         }
 
         RequirePermissions(request);
+        if (request.Target.CreatesObject && new NodeFeatureWarnings(request.View, request.Warnings).AreAllRootless())
+        {
+            throw ApiErrors.Forbidden(request.Resource, request.Name, "no agent runs as root, so the database would "
+                + "listen on the host, where nothing enforces spec.clients; use `sudo controlplane dev`");
+        }
+
         if (request.Object.Object("spec", "request") is not { } wanted) return;
         if (JsonNode.DeepEquals(wanted, request.OldObject.At("spec", "request"))) return;
         var action = wanted.Text("action");

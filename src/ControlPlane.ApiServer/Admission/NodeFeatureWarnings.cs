@@ -33,6 +33,8 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
         else if (resource.Plural == "pods") CheckPod(document, null);
     }
 
+    public bool AreAllRootless() => !AnyNode(node => !node.IsRootless);
+
     private void CheckService(JsonObject service)
     {
         if (service.Text("spec", "clusterIP") is "" or "None") return;

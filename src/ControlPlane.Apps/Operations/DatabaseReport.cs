@@ -52,18 +52,25 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
             rows.Add((JsonNode)await RowOfAsync(await DatabaseSession.OpenAsync(app, engine, stop), document));
         }
 
-        await WarnOfOldPasswordsAsync();
+        await WarnOfUnreachableAsync();
         return rows;
     }
 
     // Not in a row, because the database may be another app's or a manifest's.
-    private async Task WarnOfOldPasswordsAsync()
+    private async Task WarnOfUnreachableAsync()
     {
         try
         {
             var version = (await app.Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
             foreach (var database in AppDatabase.AllOf(version))
             {
+                if (await _client.FindAsync(app.Store.KeyOf(StatefulSet.Resource, database.Name), stop) is null)
+                {
+                    var remedy = database.IsExternal ? "apply its manifest" : "deploy the app again";
+                    app.Terminal.Error.WriteLine($"warning: {database.Name} does not run; {remedy}");
+                    continue;
+                }
+
                 var config = await app.Store.ConfigAsync(version!.ConfigSecret, stop);
                 if (!await DatabaseProvisioner.HasOldPasswordAsync(app.Store, database, config, stop)) continue;
                 app.Terminal.Error.WriteLine(

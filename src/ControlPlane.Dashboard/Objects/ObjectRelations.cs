@@ -38,6 +38,7 @@ internal static class ObjectRelations
             .Select(one => IsMissing(one.Key) ? one with { Remark = Missing } : one)
             .Concat(Placement(item, document, cluster)).Concat(children).Concat(Selected(item, document, cluster))
             .Concat(Selectors(item, document, catalog)).Concat(Referrers(item, cluster, catalog))
+            .Concat(DatabaseParts(item))
             .Where(one => one.Key != item.Key).DistinctBy(one => one.Key);
 
         bool IsMissing(ResourceKey key) => key.Namespace == item.Namespace
@@ -71,6 +72,17 @@ internal static class ObjectRelations
         {
             yield return new("Namespaces", new ResourceKey(Namespace.Resource, null, name));
         }
+    }
+
+    private static IEnumerable<RelatedObject> DatabaseParts(ResourceObject item)
+    {
+        if (item.Resource != DatabaseServer.Resource) yield break;
+        var server = item.As<DatabaseServer>();
+        if (server.Status.Version is not { } version) yield break;
+        var claim = $"{DatabaseSyntax.StemOf(item.Name)}.{server.Spec.Engine}-{version}";
+        yield return new("Claim", new ResourceKey(PersistentVolumeClaim.Resource, item.Namespace, claim));
+        if (server.Status.Primary is not { } primary) yield break;
+        yield return new("Primary", new ResourceKey(Pod.Resource, item.Namespace, primary));
     }
 
     // The workloads whose pods a Service, a disruption budget or a network policy selects.
@@ -164,11 +176,6 @@ internal static class ObjectRelations
                 break;
             case "statefulsets.apps":
                 Add(Uses, "", "Service", spec.Text("serviceName"));
-                break;
-            case "databaseservers.controlplane.dev" when document.Number("status", "version") is { } version:
-                var claim = $"{DatabaseSyntax.StemOf(item.Name)}.{spec.Text("engine")}-{version}";
-                Add("Primary", "", "Pod", document.Text("status", "primary"));
-                Add("Claim", "", "PersistentVolumeClaim", claim);
                 break;
             case "queues.controlplane.dev":
                 Add("Parent", Queue.Resource.Group, "Queue", spec.Text("parent"));

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
@@ -37,6 +38,15 @@ public sealed class DatabaseServerTests
     [InlineData("request: {token: a, action: Repair}", "spec.request.action")]
     public void An_invalid_field_is_named(string fields, string message) =>
         Assert.Contains(message, Assert.Throws<ApiException>(() => new DatabaseRig().Apply(fields)).Message);
+
+    [Fact]
+    public void A_cluster_without_root_rejects_a_database()
+    {
+        var rig = new DatabaseRig();
+        var labels = $"{RuntimeLabels.Runtime}: images, {RuntimeLabels.Rootless}: 'true'";
+        rig.Api.Create(Node.Resource, TestPipeline.Parse($"metadata: {{name: laptop, labels: {{{labels}}}}}"));
+        Assert.Contains("sudo controlplane dev", Assert.Throws<ApiException>(() => rig.Apply("")).Message);
+    }
 
     [Fact]
     public async Task A_database_at_rest_has_its_URL_and_policy_and_gets_no_writes()
