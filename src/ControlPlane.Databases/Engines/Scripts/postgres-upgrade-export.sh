@@ -16,8 +16,11 @@ for id in $ids; do
   PGDATABASE=`cat "$dump.name"`
   export PGDATABASE
   pg_dump -U "$ADMIN_USER" -Fc -Z 1 --create --quote-all-identifiers -f "$dump.dump"
+  # Those of the first start were created in single-user mode, with OIDs that pg_dump takes for built-in.
+  sql -d postgresql:// >"$dump.extensions" -c "select format('create extension if not exists %I schema %s cascade;',
+    extname, extnamespace::regnamespace) from pg_extension where oid < 16384 order by oid"
   # No dump has the owners of extensions.
-  sql -d postgresql:// >"$dump.sql" -c "select format('update pg_extension set extowner = %L::regrole
+  sql -d postgresql:// >"$dump.owners" -c "select format('update pg_extension set extowner = %L::regrole
     where extname = %L;', extowner::regrole, extname) from pg_extension where extowner <> 10"
 done
 for file in postgresql.auto.conf pg_hba.conf; do cat "pgdata/$file" >"/next/upgrade/$file"; done

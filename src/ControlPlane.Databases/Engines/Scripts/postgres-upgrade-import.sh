@@ -16,7 +16,7 @@ choose_loader() {
   loader=${1##* }
   # These run no code, and their owners may be unable to create them.
   case ${1#* * * } in
-    ACL* | COMMENT* | EVENT* | PUBLICATION* | SCHEMA* | SECURITY* | SERVER* | SUBSCRIPTION* | USER*) loader=;;
+    ACL* | COMMENT* | EVENT* | PUBLICATION* | SECURITY* | SERVER* | SUBSCRIPTION* | USER*) loader=;;
   esac
   # Nobody logs in as a predefined role, and pg_database_owner stands for the owner of the database.
   case $loader in
@@ -35,10 +35,14 @@ load_entries() (
 # Keeps the order of the dump $1, with one session for consecutive entries of a role.
 load_database() {
   pg_restore --list -f /tmp/all "$1"
+  schema='^[0-9]*; [0-9]* [0-9]* SCHEMA '
+  sed -n "/$schema/p" /tmp/all >/tmp/entries
+  load_entries "$1" "$ADMIN_USER"
+  sql -d postgresql:// -f "${1%.dump}.extensions"
+  sed "/^;/d; /$schema/d" /tmp/all >/tmp/rest
   role=$ADMIN_USER
   : >/tmp/entries
   while IFS= read -r entry; do
-    case $entry in ';'*) continue; esac
     choose_loader "$entry"
     if [ "$loader" != "$role" ]; then
       load_entries "$1" "$role"
@@ -46,7 +50,7 @@ load_database() {
       : >/tmp/entries
     fi
     printf '%s\n' "$entry" >>/tmp/entries
-  done </tmp/all
+  done </tmp/rest
   load_entries "$1" "$role"
 }
 
@@ -64,7 +68,7 @@ for dump in upgrade/*.dump; do
   export PGDATABASE
   create_database "$dump"
   load_database "$dump"
-  sql -d postgresql:// -f "${dump%.dump}.sql" -c analyze
+  sql -d postgresql:// -f "${dump%.dump}.owners" -c analyze
 done
 sql -c "update pg_authid set rolcanlogin = false where oid = any('$groups')"
 check_collations
