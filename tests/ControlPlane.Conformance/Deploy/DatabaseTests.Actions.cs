@@ -25,7 +25,9 @@ public sealed partial class DatabaseTests
     {
         (_postgres, _) = await StartAsync();
         await SetUpBackupsAsync();
-        await OnBothAsync("mkdir -p volumes; mount -t tmpfs -o size=500m,mode=700 disk volumes");
+
+        // An undo needs three copies at once, and each grows with its WAL and with a backup that is under way.
+        await OnBothAsync("mkdir -p volumes; mount -t tmpfs -o size=1g,mode=700 disk volumes");
         await DeployAsync(Settings());
         await SqlAsync("create table t (n int primary key)");
         await RunAsync("controlplane app db export postgres ../empty.dump; controlplane app db backup postgres");
@@ -125,7 +127,7 @@ public sealed partial class DatabaseTests
         await RunAsync("controlplane deploy || true");
         Assert.Equal(_size,
             await RunAsync($"kubectl get pvc shop.postgres-{_postgres} -o jsonpath={{.spec..storage}}"));
-        await _pool.OnAsync(node, "mount -o remount,size=500m volumes");
+        await _pool.OnAsync(node, "mount -o remount,size=1g volumes");
     }
 
     // As a power loss does, except that the page cache survives.
