@@ -136,11 +136,11 @@ public sealed partial class DatabaseTests
             kubectl create -n staging -f ../role.yaml
             kubectl create -n staging rolebinding deploy --role deploy --user rita
             """, isAdmin: true);
-        WriteApp($"postgres: {{version: {postgres}, extra: [cache], extensions: [pg_stat_statements]}}");
+        WriteApp($"postgres: {{version: {postgres}, extra: [cache], extensions: [pg_stat_statements, citext]}}");
         await RunAsync(
             "export KUBECONFIG=../rita.kubeconfig; controlplane deploy; controlplane app db restart postgres");
         Assert.StartsWith("No resources", await RunAsync("kubectl get databaseservers"));
-        await SqlAsync("create table t as select 1 n; select count(*) from pg_stat_statements");
+        await SqlAsync("create table t as select 1 n, $$Ann$$::citext who; select count(*) from pg_stat_statements");
         await RunAsync($"{Admin} -d app_cache -c 'create table c as select 7' -c 'alter system set work_mem = 7168'");
 
         var mirrors = $"docker.io=http://{_pool.RegistryAddress}";
@@ -165,6 +165,8 @@ public sealed partial class DatabaseTests
         await SqlAsync("insert into t values (2)");
         var printed = await RunAsync($"{Upgrade} patroni:17");
         Assert.StartsWith("1,2\n7MB\n17", await SqlAsync($"{Numbers}; show work_mem; show server_version"));
+        Assert.Equal("1\nt",
+            await SqlAsync("select n from t where who = $$ann$$; select count(*) > 0 from pg_stat_statements"));
         Assert.Equal("7", await RunAsync($"{Admin} -d app_cache -c 'table c'"));
         Assert.Contains("the data is of version 17", await RunAsync("controlplane deploy", 1));
         await ReturnAsync(printed);
