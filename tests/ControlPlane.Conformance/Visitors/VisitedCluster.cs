@@ -82,7 +82,12 @@ public sealed class VisitedCluster : IAsyncDisposable
     }
 
     /// <summary>Replaces all replicas by a release, and waits for that.</summary>
-    internal Task RollOutAsync() => RunAsync("app", "config", "set", $"RELEASE={++_releaseCount}", "-a", "shop");
+    /// <param name="server">The only server that the client uses. By default, it knows all.</param>
+    internal Task RollOutAsync(VisitedHost? server = null)
+    {
+        var kubeConfig = server is null ? KubeConfig : KubeConfigOf(server);
+        return RunAsync("app", "config", "set", $"RELEASE={++_releaseCount}", "-a", "shop", "--kubeconfig", kubeConfig);
+    }
 
     /// <summary>Connects to one server. <see cref="Api"/> would first wait for a silent one.</summary>
     internal JsonCluster ApiOf(VisitedHost host) => new(KubeConfigOf(host));

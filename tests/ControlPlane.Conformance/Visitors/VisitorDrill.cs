@@ -64,7 +64,8 @@ internal sealed class VisitorDrill(VisitedCluster cluster, ITestOutputHelper out
         try
         {
             await fault.Set(victim, true);
-            if (fault.RollsOut) rollout = cluster.RollOutAsync();
+            var server = fault.StallsWrites ? cluster.Hosts.First(host => host != victim) : null;
+            if (fault.RollsOut) rollout = cluster.RollOutAsync(server);
             else if (fault.StopsNode) replaced = TimeReplacementAsync(victim);
             seen = await visits.BetweenAsync(start, start + FaultDuration);
             wasRolledOut = rollout.IsCompleted;
@@ -132,6 +133,12 @@ internal sealed record Fault(FaultSwitch Set)
 
     /// <summary>Whether the app gets a new release during the fault.</summary>
     public bool RollsOut { get; init; }
+
+    /// <summary>
+    /// Whether that host's server at first accepts writes that it cannot confirm. Their outcome is unknown, which ends
+    /// a command, so the rollout uses another server.
+    /// </summary>
+    public bool StallsWrites { get; init; }
 
     /// <summary>A further condition to wait for before the fault.</summary>
     public Func<Task>? Before { get; init; }

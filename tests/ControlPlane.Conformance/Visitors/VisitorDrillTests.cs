@@ -70,8 +70,13 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
     [SlowFact(Budget)]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
-    public Task The_leaders_disk_hangs() => DrillAsync(
-        new((host, isHung) => host.SetDiskHungAsync(isHung)) { IsOnLeader = true, StopsNode = true, RollsOut = true });
+    public Task The_leaders_disk_hangs() => DrillAsync(new((host, isHung) => host.SetDiskHungAsync(isHung))
+    {
+        IsOnLeader = true,
+        StopsNode = true,
+        RollsOut = true,
+        StallsWrites = true,
+    });
 
     [SlowFact(Budget)]
     [Trait("Suite", "Long")]
