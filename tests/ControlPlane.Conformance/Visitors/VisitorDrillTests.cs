@@ -124,6 +124,10 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
     {
         var fault = new Fault(cluster.SetOffAsync) { StopsNode = true };
         var whenEmpty = await DrillAsync(fault);
+
+        // A rollout spreads the replicas only while every host has room.
+        await _drill.PrepareAsync();
+        Assert.Equal(3, (await cluster.ReplicaNodesAsync()).Distinct().Count());
         await using var batch = await BatchBacklog.StartAsync(cluster);
         var whenFull = await DrillAsync(fault with { Before = batch.UntilFullAsync });
 
