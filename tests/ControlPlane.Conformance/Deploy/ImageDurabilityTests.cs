@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.RegularExpressions;
 using ControlPlane.Harness;
 
@@ -54,6 +55,7 @@ public sealed class ImageDurabilityTests : IDisposable
     public async Task A_backup_repairs_a_corrupt_blob_and_a_restore_names_incomplete_images()
     {
         await using var group = await Operator.LaunchAsync(_scratch, 2);
+        Directory.CreateDirectory(_scratch["backups"]);
         string[] flags =
         [
             "--initial-cluster", group.List("s1", "s2"), "--backup-to", _scratch["backups"], "--backup-retention", "1",
@@ -68,9 +70,12 @@ public sealed class ImageDurabilityTests : IDisposable
         await Eventually.BecomesAsync(
             () => Task.FromResult(HasLayer(leader, intact)), isRepaired => isRepaired, Deadline);
 
+        // The first backup may still be running, and its snapshot may be older than the push.
+        var repairedAt = DateTimeOffset.UtcNow;
+        await Eventually.UntilAsync(() => Backups().Any(backup => StartTimeOf(backup) > repairedAt),
+            () => $"no backup started after {repairedAt:u}: {string.Join(", ", Backups())}", Deadline);
+
         // Once no copy is intact, the last complete backup outlives the retention.
-        await Eventually.BecomesAsync(() => Task.FromResult(Backups().Max()!), newest =>
-            File.GetLastWriteTimeUtc(newest) > File.GetLastWriteTimeUtc(LayerOf(leader)), Deadline);
         Corrupt(leader == "s1" ? "s2" : "s1");
         Corrupt(leader);
         await Eventually.BecomesAsync(() => Task.FromResult(Backups().Length), count => count >= 3, Deadline);
@@ -95,6 +100,12 @@ public sealed class ImageDurabilityTests : IDisposable
     private static List<string> BlobsOf(Operator group, string server) =>
         [.. Directory.GetFiles($"{group.Data(server)}/registry/blobs", "*", SearchOption.AllDirectories)
             .Select(path => Path.GetFileName(path)).Order()];
+
+    private static DateTimeOffset StartTimeOf(string backup)
+    {
+        var time = Path.GetFileName(backup).Split('-')[1];
+        return DateTimeOffset.ParseExact(time, "yyyyMMddTHHmmssK", CultureInfo.InvariantCulture);
+    }
 
     private string LayerOf(string server) => new DirectoryInfo(_scratch[$"{server}/registry/blobs"])
         .GetFiles("*", SearchOption.AllDirectories).MaxBy(file => file.Length)!.FullName;
