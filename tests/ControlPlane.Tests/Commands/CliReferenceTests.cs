@@ -29,7 +29,7 @@ public sealed class CliReferenceTests
         |---|---|
         | Switches | As in kubectl, `--wait=false`, `=0`, `=true` and `=1` work. Any other value is an error |
         | `--dry-run` | Also takes `=server`, `=client` and `=none`. `client` means the same as `server` |
-        | `--since`, `--until`, `--time` | An age (`10m`, `2d ago`), or a time that ends with `Z`, `UTC` or an offset |
+        | `--since`, `--until`, a restore's `--time` | An age (`10m`, `2d ago`), or a time with `Z`, `UTC` or offset |
         | `--request-timeout DURATION` | Every client command has it. It limits the wait for headers; 0 is no limit |
         | `CONTROLPLANE_STACK_TRACE=1` | Adds the stack trace to an unexpected error, for a bug report |
 
