@@ -24,6 +24,9 @@ public sealed class RotationDrillTests : IDisposable
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
+    // `plugin add` runs the compiler, which can take a minute while other tests share the cores.
+    private static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(180);
+
     private readonly Scratch _scratch = new();
     private readonly CancellationTokenSource _done = new();
     private volatile string _kubeconfig = "";
@@ -321,7 +324,8 @@ public sealed class RotationDrillTests : IDisposable
         status => !status.Contains("different") && !status.Contains("pending"), Timeout);
 
     private Task<Finished> RunAsync(params string[] command) => BinaryProcess.RunAsync(
-        BinaryProcess.BinaryPath, _scratch.DirectoryPath, null, [.. command, "--kubeconfig", _kubeconfig]);
+        BinaryProcess.BinaryPath, _scratch.DirectoryPath, null, [.. command, "--kubeconfig", _kubeconfig],
+        CommandTimeout);
 
     private async Task<string> OkAsync(params string[] command)
     {
