@@ -10,9 +10,9 @@ public static class VersionLevel
     /// <remarks>
     /// Level 1 has disk IDs and removed IDs in configurations. Level 2 adds <see cref="OverheadCounts"/> and
     /// <see cref="SnapshotVersion3"/>. Level 3 adds <see cref="Encryption"/>. Each later level has all that is new
-    /// in one release: 4 in 0.3.0, 5 in 0.4.0, 6 in 0.5.0, and 7 in 0.6.0.
+    /// in one release: 4 in 0.3.0, 5 in 0.4.0, 6 in 0.5.0, 7 in 0.6.0, and 8 in 0.7.0.
     /// </remarks>
-    public const int Current = 7;
+    public const int Current = 8;
 
     /// <summary>
     /// The highest floor that a cluster reaches on its own. A higher one needs

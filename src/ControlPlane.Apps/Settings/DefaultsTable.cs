@@ -65,6 +65,7 @@ internal static class DefaultsTable
             "A development server is recognized behind a path, a scope or a version, and NestJS runs `start:prod`",
             "A framework that needs a server is not published as static files",
         ]),
+        new("0.7", before => before, []),
     ];
 
     /// <summary>The defaults of a new app.</summary>
@@ -91,7 +92,7 @@ internal static class DefaultsTable
         foreach (var row in Rows)
         {
             var isWanted = after.Rows.Contains(row);
-            if (isWanted == before.Rows.Contains(row)) continue;
+            if (isWanted == before.Rows.Contains(row) || row.Changes.Length == 0) continue;
             yield return isWanted
                 ? $"Adopting the defaults of {row.Release}:"
                 : $"Leaving the defaults of {row.Release}, so these no longer apply:";

@@ -145,6 +145,9 @@ public sealed record ClusterFeature(string Name, string Description)
     /// <summary>Lets the version floor rise to 7. Disabling it does not lower the floor.</summary>
     internal static ClusterFeature VersionLevel7 { get; } = AddVersionLevel(ProductRelease.V06, ProductRelease.V05);
 
+    /// <summary>Lets the version floor rise to 8. Disabling it does not lower the floor.</summary>
+    internal static ClusterFeature VersionLevel8 { get; } = AddVersionLevel(ProductRelease.V07, ProductRelease.V06);
+
     /// <summary>The first release whose servers know this feature.</summary>
     internal ProductRelease Release { get; private init; } = ProductRelease.V02;
 

@@ -16,4 +16,6 @@ internal sealed record ProductRelease(string Name, int VersionLevel)
     public static ProductRelease V05 { get; } = new("0.5", VersionLevel: 6);
 
     public static ProductRelease V06 { get; } = new("0.6", VersionLevel: 7);
+
+    public static ProductRelease V07 { get; } = new("0.7", VersionLevel: 8);
 }

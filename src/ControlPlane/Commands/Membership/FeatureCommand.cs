@@ -107,8 +107,8 @@ internal static class FeatureCommand
         var command = new CommandWithExamples("enable",
             "Turn a feature, or the features of a release, on for the whole cluster. A release leaves out its version "
             + "level and the features that you have disabled.", """
-            controlplane feature enable 0.6 --dry-run
-            controlplane feature enable 0.6
+            controlplane feature enable 0.7 --dry-run
+            controlplane feature enable 0.7
             controlplane feature enable ingress
             """)
         {

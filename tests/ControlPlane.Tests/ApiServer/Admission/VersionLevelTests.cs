@@ -91,6 +91,7 @@ public sealed class VersionLevelTests : IAsyncLifetime
     [InlineData("version-level-4: 'false', version-level-5: 'true'", 5)]
     [InlineData("version-level-5: 'false', version-level-6: 'true'", 6)]
     [InlineData("version-level-6: 'false', version-level-7: 'true'", 7)]
+    [InlineData("version-level-7: 'false', version-level-8: 'true'", 8)]
     [InlineData("version-level-4: 'true', version-level-99: 'true'", 4)]
     public async Task The_highest_known_switch_allows_its_level_and_the_lower_ones(string data, int allowed)
     {
