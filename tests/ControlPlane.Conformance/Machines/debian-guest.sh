@@ -1,9 +1,13 @@
 # Builds the disk, the kernel and the SSH key of a DebianGuest. As root.
 # usage: debian-guest.sh DIRECTORY
+debian=$(dirname "$0")/../../../.ci/debian
+mirror=$("$debian" mirror)
+security=$("$debian" mirror security)
 cd "$1"
 mmdebstrap --quiet --variant=minbase \
   --include=linux-image-cloud-amd64,systemd,systemd-sysv,systemd-resolved,udev,dbus,kmod,openssh-server \
-  --include=ufw,nftables,iproute2,procps,curl,dnsmasq-base,wireguard-tools bookworm root
+  --include=ufw,nftables,iproute2,procps,curl,dnsmasq-base,wireguard-tools bookworm root \
+  "deb $mirror bookworm main" "deb $mirror bookworm-updates main" "deb $security bookworm-security main"
 
 echo guest > root/etc/hostname
 echo '/dev/vda / ext4 defaults 0 1' > root/etc/fstab
