@@ -16,7 +16,7 @@ native_inputs_hash() {
   {
     dotnet --version
     find src samples manifests Directory.* global.json .ci/publish-native \
-      \( -name bin -o -name obj \) -prune -o -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum
+      \( -name bin -o -name obj -o -name node_modules \) -prune -o -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum
   } | sha256sum
 }
 

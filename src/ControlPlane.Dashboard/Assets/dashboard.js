@@ -147,6 +147,7 @@ function showSteps(steps) {
   if (steps.length > 0) whenShown();
   openFirstResult();
   highlightNodes();
+  if (find('no-libraries')) return;
   if (document.querySelector('[data-plot]')) import('./tools/charts.js').then(({ drawCharts }) => drawCharts(), () => {});
 }
 

@@ -2,11 +2,14 @@ using System.Security.Cryptography;
 
 namespace ControlPlane.Dashboard.Components;
 
-/// <summary>The files of the directory Assets.</summary>
+/// <summary>The files of the directory Assets, and the browser libraries that the build restored.</summary>
 internal static class EmbeddedAssets
 {
     /// <summary>A hash of all of them. It is a part of their addresses, so browsers can cache them forever.</summary>
     public static string Version => field ??= Hash();
+
+    /// <summary>False if the build could not run npm. A build has all libraries or none.</summary>
+    public static bool HasLibraries => Names.Contains("tools/signalr.min.js");
 
     public static string AddressOf(string name) => $"/assets/{Version}/{name}";
 

@@ -29,7 +29,11 @@ context.on("request", (request) => requested.push(request.url()));
 if (process.env.DASHBOARD_ASSETS) {
   const root = process.env.DASHBOARD_ASSETS;
   const files = new Map(readdirSync(root, { recursive: true }).map((file) => [basename(file), `${root}/${file}`]));
-  await context.route("**/assets/**", (route) => route.fulfill({ path: files.get(basename(route.request().url())) }));
+  await context.route("**/assets/**", (route) => {
+    // The libraries are only in the binary.
+    const path = files.get(basename(route.request().url()));
+    return path ? route.fulfill({ path }) : route.continue();
+  });
 }
 let page = await context.newPage();
 

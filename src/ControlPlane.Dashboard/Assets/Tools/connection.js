@@ -1,5 +1,5 @@
 // The tab's one SignalR connection, which carries all of its streams.
-import { parseLines, request } from './requests.js';
+import { parseLines, readLines, request } from './requests.js';
 
 // The server sends a keep-alive every ten seconds. A host that lost power never closes the connection.
 export const SILENCE_MS_MAX = 25_000;
@@ -51,11 +51,21 @@ async function statusOnceReachable() {
   }
 }
 
+// For a build without SignalR's client. Each stream takes one of the browser's six connections to the server.
+async function streamOverHttp(path, { at, grep }, { signal, onStart, onLines }) {
+  const response = await request(path, grep === null ? { at } : { at, grep }, { signal });
+  if (!response.ok) return response.status;
+  onStart();
+  await readLines(response.body, onLines);
+  return response.status;
+}
+
 /**
  * Follows a stream until it ends, and returns its HTTP status code. Throws if the connection is lost or the signal
  * aborts. onStart is called before the first onLines.
  */
 export async function stream(path, { at, grep = null }, { signal, onStart, onLines }) {
+  if (!window.signalR) return streamOverHttp(path, { at, grep }, { signal, onStart, onLines });
   connecting ??= connect().catch(error => {
     connecting = null;
     throw error;

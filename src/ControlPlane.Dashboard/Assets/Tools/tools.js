@@ -23,6 +23,8 @@ function openEditor() {
 document.addEventListener('click', async ({ target }) => {
   const button = target.closest?.('[data-shell]');
   if (!button) return;
+  const explanation = document.getElementById('no-libraries');
+  if (explanation) return explanation.focus();
   const shell = { ...button.dataset };
   (await import('./terminal.js')).open(shell);
 });
