@@ -7,6 +7,10 @@ on:
         description: The parts of .ci/long to run; all, none, or those that changed since the pull request's base
         type: string
         required: true
+      release:
+        description: Test the x86-64 binary of this run's artifact "release", instead of compiling one
+        type: boolean
+        default: false
 permissions:
   contents: read
 defaults:
@@ -26,11 +30,23 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/prepare
       # `.ci/run` compares the hash of the binary's inputs before it uses an earlier one.
-      - uses: actions/cache@v4
+      - if: ${{ !inputs.release }}
+        uses: actions/cache@v4
         with:
           path: artifacts/native
           key: native-${{ github.sha }}
           restore-keys: native-
+      - if: inputs.release
+        uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: artifacts/download
+      # An artifact has no file modes. The build's archive passes the binary on to the other jobs.
+      - if: inputs.release
+        run: |
+          (cd artifacts/download/release && sha256sum --check SHA256SUMS)
+          install -D artifacts/download/release/controlplane-linux-x64 artifacts/native/controlplane
+          echo "CONTROLPLANE_TEST_BINARY=$PWD/artifacts/native/controlplane" >>"$GITHUB_ENV"
       - run: .ci/run build
       - if: always()
         uses: actions/upload-artifact@v4
@@ -45,6 +61,7 @@ jobs:
           name: build
           path: artifacts/build.tar.gz
           compression-level: 0
+          overwrite: true
           retention-days: 3
       - id: plan
         env:
@@ -84,6 +101,22 @@ jobs:
           name: build
           path: artifacts
       - run: .ci/build-archive unpack artifacts/build.tar.gz
+      # The tests of `run tests` call the managed assemblies in process, and start the binary that was built with them.
+      - if: inputs.release && matrix.command != 'run tests'
+        run: |
+          sha256sum artifacts/native/controlplane
+          echo "CONTROLPLANE_TEST_BINARY=$PWD/artifacts/native/controlplane" >>"$GITHUB_ENV"
+      # The runner's AppArmor profiles attach by path, also in a privileged container, and would confine the tests'
+      # rsyslogd and tcpdump. A job in a container has no step on the host, so this one unloads them through securityfs.
+      - run: |
+          grep -qs Y /sys/module/apparmor/parameters/enabled || exit 0
+          security=$(mktemp -d)
+          mount -t securityfs securityfs "$security"
+          profiles=$(sed -E '\,//,d; s/ \([a-z]+\)$//' "$security/apparmor/profiles")
+          while read -r profile; do
+            [ -z "$profile" ] || echo -n "$profile" >"$security/apparmor/.remove" || echo "::warning::$profile stays loaded"
+          done <<<"$profiles"
+          umount "$security"
       # The runner's kernel otherwise denies the user namespaces that the tests without root need.
       - run: |
           setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns

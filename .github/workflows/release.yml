@@ -1,3 +1,4 @@
+# Builds the files once, attaches them to a draft, tests that binary, and publishes the draft if every check passes.
 name: release
 on:
   push:
@@ -8,11 +9,6 @@ defaults:
   run:
     shell: bash
 jobs:
-  checks:
-    uses: ./.github/workflows/checks.yml
-    with:
-      long: all
-
   files:
     runs-on: ubuntu-24.04
     container:
@@ -35,19 +31,53 @@ jobs:
             artifacts/release
             artifacts/notes.md
           if-no-files-found: error
+          overwrite: true
 
-  # Only this job may write to the repository, and it runs none of the project's code.
-  publish:
-    needs: [checks, files]
+  checks:
+    needs: files
+    uses: ./.github/workflows/checks.yml
+    with:
+      long: all
+      release: true
+
+  # Only the last two jobs may write to the repository, and they run none of the project's code.
+  draft:
+    needs: files
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
       contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
     steps:
       - uses: actions/download-artifact@v4
         with:
           name: release
-      - env:
-          GH_TOKEN: ${{ github.token }}
-          GH_REPO: ${{ github.repository }}
-        run: gh release create "$GITHUB_REF_NAME" release/* --verify-tag --title "${GITHUB_REF_NAME#v}" --notes-file notes.md
+      # A repeated run replaces its draft, and never a published release.
+      - run: |
+          case $(gh release view "$GITHUB_REF_NAME" --json isDraft --jq .isDraft || true) in
+            true) gh release delete "$GITHUB_REF_NAME" --yes ;;
+            false) echo "error: $GITHUB_REF_NAME is already published; tag a new version" >&2; exit 1 ;;
+          esac
+          gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --title "${GITHUB_REF_NAME#v}" \
+            --notes-file notes.md
+
+  publish:
+    needs: [checks, draft]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      # A maintainer or another run can change a draft while the checks run.
+      - run: |
+          gh release download "$GITHUB_REF_NAME" --dir draft
+          diff --recursive --brief release draft
+      - run: gh release edit "$GITHUB_REF_NAME" --draft=false
