@@ -5,8 +5,6 @@ namespace ControlPlane.Conformance;
 /// <summary>Drives the dashboard in a real Chromium. The commands are listed in <c>node/dashboard.mjs</c>.</summary>
 internal sealed class Browser(BinaryProcess script) : IAsyncDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
-
     private int _commandCount;
 
     /// <summary>Opens the login link that a server printed. Skips the test if Chromium is missing.</summary>
@@ -16,7 +14,7 @@ internal sealed class Browser(BinaryProcess script) : IAsyncDisposable
         var chromium = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':')
             .Select(directory => Path.Combine(directory, "chromium")).FirstOrDefault(File.Exists);
         Assert.SkipWhen(chromium is null, "chromium is not on the PATH");
-        var link = (await server.WaitForLineAsync("Dashboard: ", Timeout))["Dashboard: ".Length..].Trim();
+        var link = (await server.WaitForLineAsync("Dashboard: "))["Dashboard: ".Length..].Trim();
         var pictures = Environment.GetEnvironmentVariable("DASHBOARD_PICTURES") ?? scratch.DirectoryPath;
         return new(node.Start(scratch.DirectoryPath, "dashboard.mjs", chromium, link, Path.GetFullPath(pictures)));
     }
@@ -26,7 +24,7 @@ internal sealed class Browser(BinaryProcess script) : IAsyncDisposable
         foreach (var command in commands)
         {
             script.WriteLine($"{++_commandCount} {command}");
-            var response = await script.WaitForLineAsync($" {_commandCount} {command}", Timeout);
+            var response = await script.WaitForLineAsync($" {_commandCount} {command}");
             Assert.True(response.StartsWith("done "), response);
         }
     }

@@ -21,7 +21,7 @@ public sealed class DevServer : IAsyncLifetime
     {
         if (TestStore.IsEtcd) _etcd = await EtcdServer.StartAsync(Scratch["etcd"]);
         _process = Start();
-        var ready = await _process.WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(60));
+        var ready = await _process.WaitForLineAsync("Ready: ");
         Url = ready.Split("Ready: ")[1].Split(' ')[0];
     }
 

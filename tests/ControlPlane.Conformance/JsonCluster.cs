@@ -11,8 +11,6 @@ namespace ControlPlane.Conformance;
 /// <summary>Reads and writes objects by path, without starting a process for each request.</summary>
 internal sealed class JsonCluster(string kubeconfig) : IDisposable
 {
-    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
     private readonly ApiConnection _connection = new(KubeConfig.Load(kubeconfig).Resolve(null));
 
     public Task<JsonObject> CreateAsync(string path, string yaml) =>
@@ -38,7 +36,7 @@ internal sealed class JsonCluster(string kubeconfig) : IDisposable
 
     /// <summary>Waits until an object, or null for its absence, satisfies a condition.</summary>
     public Task<JsonObject?> UntilAsync(string path, Func<JsonObject?, bool> wanted) =>
-        Eventually.BecomesAsync(() => FindAsync(path), wanted, Timeout);
+        Eventually.BecomesAsync(() => FindAsync(path), wanted);
 
     /// <summary>Returns the message with which the server rejects a request, or null if it succeeds.</summary>
     public static async Task<string?> RejectionOfAsync(Task request)

@@ -65,9 +65,13 @@ internal sealed class Kubectl
 
     public Task<Finished> RunAsync(params string[] arguments) => RunAsync(arguments, null);
 
-    public Task<Finished> RunAsync(string[] arguments, string? input, TimeSpan? deadline = null) =>
-        BinaryProcess.RunAsync(
-            _path, _homeDirectory, EnvironmentVariables(), arguments, deadline ?? TimeSpan.FromSeconds(90), input);
+    public Task<Finished> RunAsync(string[] arguments, string? input)
+    {
+        // Only `wait` has a timeout by default, of 30 s. `rollout status`, `drain` and `delete` have none.
+        var isWait = arguments.Contains("wait") && arguments.Any(argument => argument.StartsWith("--for"));
+        if (isWait) arguments = [.. arguments, TestTimeout.Flag];
+        return BinaryProcess.RunAsync(_path, _homeDirectory, EnvironmentVariables(), arguments, input);
+    }
 
     /// <summary>Runs and expects success.</summary>
     /// <returns>Standard output.</returns>

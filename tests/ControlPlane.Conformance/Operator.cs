@@ -6,8 +6,6 @@ namespace ControlPlane.Conformance;
 /// <summary>Starts the servers of one cluster individually and runs administrative commands against them.</summary>
 internal sealed class Operator : IAsyncDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
     private readonly Scratch _scratch;
     private readonly int[] _ports;
     private readonly Dictionary<string, BinaryProcess> _servers = [];
@@ -39,7 +37,7 @@ internal sealed class Operator : IAsyncDisposable
     public async Task StartAsync(string name, params string[] flags)
     {
         Start(name, flags);
-        await _servers[name].WaitForLineAsync("Ready: ", Timeout);
+        await _servers[name].WaitForLineAsync("Ready: ");
     }
 
     public void Start(string name, params string[] flags)
@@ -60,7 +58,7 @@ internal sealed class Operator : IAsyncDisposable
         _servers.Remove(name);
     }
 
-    public async Task<int> ExitAsync(string name) => await _servers[name].WaitForExitAsync(Timeout);
+    public async Task<int> ExitAsync(string name) => await _servers[name].WaitForExitAsync();
 
     /// <summary>Runs a command against a server and expects success.</summary>
     public async Task<string> OkAsync(string server, params string[] command)
@@ -95,7 +93,7 @@ internal sealed class Operator : IAsyncDisposable
     public async Task<BinaryProcess> StartAgentAsync(string server, params string[] flags)
     {
         var agent = await LaunchAsync(server, ["agent", "--data", _scratch["agent"], .. flags]);
-        await agent.WaitForLineAsync("Ready: ", Timeout);
+        await agent.WaitForLineAsync("Ready: ");
         return agent;
     }
 

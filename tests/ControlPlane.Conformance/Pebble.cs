@@ -124,7 +124,7 @@ internal sealed class Pebble : IAsyncDisposable
 
     private Task<string?> WhenServedAsync(string url)
     {
-        return Eventually.BecomesAsync(GetAsync, body => body is not null, JsonCluster.Timeout);
+        return Eventually.BecomesAsync(GetAsync, body => body is not null);
 
         async Task<string?> GetAsync()
         {

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using ControlPlane.Harness;
 using Xunit.v3;
 
 namespace ControlPlane.Conformance;
@@ -7,19 +8,13 @@ namespace ControlPlane.Conformance;
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class SlowFactAttribute : FactAttribute, ITraitAttribute
 {
-    /// <param name="budgetSeconds">
-    /// The timeout, after which the test fails. Use several times its duration on an idle host.
-    /// </param>
     public SlowFactAttribute(
-        int budgetSeconds, [CallerFilePath] string? sourceFilePath = null, [CallerLineNumber] int sourceLineNumber = -1)
+        [CallerFilePath] string? sourceFilePath = null, [CallerLineNumber] int sourceLineNumber = -1)
         : base(sourceFilePath, sourceLineNumber)
     {
-        BudgetSeconds = budgetSeconds;
-        Timeout = budgetSeconds * 1000;
+        Timeout = TestTimeout.WholeTestMs;
         Explicit = true;
     }
-
-    public int BudgetSeconds { get; }
 
     public IReadOnlyCollection<KeyValuePair<string, string>> GetTraits() => [new("Speed", "Slow")];
 }

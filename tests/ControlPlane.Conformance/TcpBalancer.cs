@@ -49,8 +49,7 @@ internal sealed class TcpBalancer : IAsyncDisposable
     public IPEndPoint Https { get; }
 
     public Task WhenHealthyAsync() => Task.WhenAll(
-        _process.WaitForLineAsync("http/node succeeded", JsonCluster.Timeout),
-        _process.WaitForLineAsync("https/node succeeded", JsonCluster.Timeout));
+        _process.WaitForLineAsync("http/node succeeded"), _process.WaitForLineAsync("https/node succeeded"));
 
     public ValueTask DisposeAsync() => _process.DisposeAsync();
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
 
@@ -9,6 +10,8 @@ namespace ControlPlane.Harness;
 /// </summary>
 public sealed partial class BinaryProcess : IAsyncDisposable
 {
+    private static readonly TimeSpan TerminationGracePeriod = TimeSpan.FromSeconds(15);
+
     private readonly Process _process;
     private readonly ProcessLog? _log;
     private readonly StringBuilder _output = new();
@@ -65,24 +68,23 @@ public sealed partial class BinaryProcess : IAsyncDisposable
     /// <summary>Runs a command until it exits.</summary>
     public static async Task<Finished> RunAsync(
         string file, string workingDirectory, IReadOnlyDictionary<string, string>? environment,
-        IEnumerable<string> arguments, TimeSpan? deadline = null, string? input = null)
+        IEnumerable<string> arguments, string? input = null,
+        [CallerFilePath] string callerPath = "", [CallerLineNumber] int callerLine = 0)
     {
         var start = How(file, workingDirectory, environment, arguments);
+        var command = $"{Path.GetFileName(file)} {string.Join(' ', start.ArgumentList)}";
+        using var wait = new TimedWait(callerPath, callerLine, command);
         using var process = Process.Start(start)!;
         if (input is not null) await process.StandardInput.WriteAsync(input);
         process.StandardInput.Close();
         var output = process.StandardOutput.ReadToEndAsync();
         var error = process.StandardError.ReadToEndAsync();
-        using var limit = new CancellationTokenSource(deadline ?? TimeSpan.FromSeconds(60));
-        try
-        {
-            await process.WaitForExitAsync(limit.Token);
-        }
-        catch (OperationCanceledException)
+        var timeout = TestTimeout.Value;
+        if (!await ExitsAsync(process, timeout))
         {
             process.Kill(entireProcessTree: true);
-            throw new TimeoutException($"{Path.GetFileName(file)} {string.Join(' ', start.ArgumentList)} did "
-                + $"not end in time; it said:\n{await output}\n{await error}");
+            throw new TimeoutException(
+                $"{command} did not exit in {timeout.TotalSeconds} s; its output:\n{await output}\n{await error}");
         }
 
         var finished = new Finished(process.ExitCode, await output, await error);
@@ -92,9 +94,10 @@ public sealed partial class BinaryProcess : IAsyncDisposable
 
     /// <summary>Waits for the first line that contains <paramref name="text"/>, including earlier output.</summary>
     /// <exception cref="TimeoutException">
-    /// The deadline passed or the process exited. The message includes all output.
+    /// <see cref="TestTimeout"/> passed or the process exited. The message includes all output.
     /// </exception>
-    public async Task<string> WaitForLineAsync(string text, TimeSpan deadline)
+    public async Task<string> WaitForLineAsync(
+        string text, [CallerFilePath] string callerPath = "", [CallerLineNumber] int callerLine = 0)
     {
         var waiter = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_output)
@@ -108,14 +111,16 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         }
 
         if (_process.HasExited) NoteExit();
+        using var wait = new TimedWait(callerPath, callerLine, $"a line with \"{text}\"");
+        var timeout = TestTimeout.Value;
         try
         {
-            return await waiter.Task.WaitAsync(deadline);
+            return await waiter.Task.WaitAsync(timeout);
         }
         catch (TimeoutException) when (!waiter.Task.IsFaulted)
         {
             throw new TimeoutException(
-                $"no line with \"{text}\" in {deadline.TotalSeconds} s; output so far:\n{Output}");
+                $"no line with \"{text}\" in {timeout.TotalSeconds} s; output so far:\n{Output}");
         }
     }
 
@@ -142,20 +147,13 @@ public sealed partial class BinaryProcess : IAsyncDisposable
 
     public void Resume() => Signal(18);
 
-    public async Task<int> WaitForExitAsync(TimeSpan deadline)
+    public async Task<int> WaitForExitAsync(
+        [CallerFilePath] string callerPath = "", [CallerLineNumber] int callerLine = 0)
     {
-        using var limit = new CancellationTokenSource(deadline);
-        try
-        {
-            await _process.WaitForExitAsync(limit.Token);
-        }
-        catch (OperationCanceledException)
-        {
-            throw new TimeoutException(
-                $"the process did not end in {deadline.TotalSeconds} s; output so far:\n{Output}");
-        }
-
-        return _process.ExitCode;
+        using var wait = new TimedWait(callerPath, callerLine, "the exit of a process");
+        var timeout = TestTimeout.Value;
+        if (await ExitsAsync(_process, timeout)) return _process.ExitCode;
+        throw new TimeoutException($"the process did not exit in {timeout.TotalSeconds} s; output so far:\n{Output}");
     }
 
     /// <summary>Resident memory in bytes.</summary>
@@ -189,17 +187,24 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         if (!_process.HasExited)
         {
             Terminate();
-            try
-            {
-                await WaitForExitAsync(TimeSpan.FromSeconds(15));
-            }
-            catch (TimeoutException)
-            {
-                _process.Kill(entireProcessTree: true);
-            }
+            if (!await ExitsAsync(_process, TerminationGracePeriod)) _process.Kill(entireProcessTree: true);
         }
 
         _process.Dispose();
+    }
+
+    private static async Task<bool> ExitsAsync(Process process, TimeSpan timeout)
+    {
+        using var limit = new CancellationTokenSource(timeout);
+        try
+        {
+            await process.WaitForExitAsync(limit.Token);
+            return true;
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
     }
 
     private static ProcessStartInfo How(string file,

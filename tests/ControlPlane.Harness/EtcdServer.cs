@@ -43,7 +43,7 @@ public sealed class EtcdServer : IAsyncDisposable
             "--data-dir", _directory, "--listen-client-urls", Url, "--advertise-client-urls", Url,
             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", $"default={peer}",
         ]);
-        await _process.WaitForLineAsync("ready to serve client requests", TimeSpan.FromSeconds(30));
+        await _process.WaitForLineAsync("ready to serve client requests");
     }
 
     /// <summary><c>kill -9</c>.</summary>
@@ -51,7 +51,7 @@ public sealed class EtcdServer : IAsyncDisposable
     {
         if (_process is null) return;
         _process.KillHard();
-        await _process.WaitForExitAsync(TimeSpan.FromSeconds(10));
+        await _process.WaitForExitAsync();
         await _process.DisposeAsync();
         _process = null;
     }

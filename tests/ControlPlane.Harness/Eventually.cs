@@ -1,49 +1,63 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 
 namespace ControlPlane.Harness;
 
 /// <summary>
-/// Polls for a state. After the deadline, which by default is a minute, every method throws a
-/// <see cref="TimeoutException"/> that describes the last state.
+/// Polls for a state. After <see cref="TestTimeout"/>, every method throws a <see cref="TimeoutException"/> that
+/// describes the last state.
 /// </summary>
 internal static class Eventually
 {
     private const int PauseMsMax = 1000;
 
-    private static readonly TimeSpan DefaultDeadline = TimeSpan.FromMinutes(1);
+    /// <summary>Asserts a time that the product promises. Only for classes that run alone.</summary>
+    public static PromisedTime Within(TimeSpan limit) => new(limit);
 
     /// <summary>Reads the state of another process until it is the wanted one, and returns it.</summary>
-    public static async Task<T> BecomesAsync<T>(Func<Task<T>> poll, Func<T, bool> wanted, TimeSpan deadline)
-    {
-        T state = default!;
-        await PollAsync(IsWantedAsync, () => $"the last state was:\n{state}", _ => 150, deadline);
-        return state;
+    public static Task<T> BecomesAsync<T>(Func<Task<T>> poll, Func<T, bool> wanted,
+        [CallerFilePath] string callerPath = "", [CallerLineNumber] int callerLine = 0) =>
+        PollStateAsync(poll, wanted, TestTimeout.Value, new TimedWait(callerPath, callerLine));
 
-        async Task<bool> IsWantedAsync()
-        {
-            state = await poll();
-            return wanted(state);
-        }
+    /// <summary>Waits for a condition in this process.</summary>
+    public static Task UntilAsync(Func<bool> holds, Func<string> describe,
+        [CallerFilePath] string callerPath = "", [CallerLineNumber] int callerLine = 0) =>
+        UntilAsync(() => Task.FromResult(holds()), describe, callerPath, callerLine);
+
+    /// <summary>Waits for a condition in this process.</summary>
+    public static async Task UntilAsync(Func<Task<bool>> holds, Func<string> describe,
+        [CallerFilePath] string callerPath = "", [CallerLineNumber] int callerLine = 0)
+    {
+        using var wait = new TimedWait(callerPath, callerLine);
+        await PollAsync(holds, describe, pollCount => Math.Min(pollCount, 10), TestTimeout.Value);
     }
 
-    /// <summary>Waits for a condition in this process.</summary>
-    public static Task UntilAsync(Func<bool> holds, Func<string> describe, TimeSpan? deadline = null) =>
-        UntilAsync(() => Task.FromResult(holds()), describe, deadline);
-
-    /// <summary>Waits for a condition in this process.</summary>
-    public static Task UntilAsync(Func<Task<bool>> holds, Func<string> describe, TimeSpan? deadline = null) =>
-        PollAsync(holds, describe, pollCount => Math.Min(pollCount, 10), deadline ?? DefaultDeadline);
-
     /// <summary>Repeats a step, such as advancing a fake clock, until a condition holds.</summary>
-    public static Task StepUntilAsync(Action step, Func<bool> holds, Func<string> describe)
+    public static async Task StepUntilAsync(Action step, Func<bool> holds, Func<string> describe,
+        [CallerFilePath] string callerPath = "", [CallerLineNumber] int callerLine = 0)
     {
-        return PollAsync(HoldsOrStep, describe, _ => 1, DefaultDeadline);
+        using var wait = new TimedWait(callerPath, callerLine);
+        await PollAsync(HoldsOrStep, describe, _ => 1, TestTimeout.Value);
 
         Task<bool> HoldsOrStep()
         {
             var isReached = holds();
             if (!isReached) step();
             return Task.FromResult(isReached);
+        }
+    }
+
+    private static async Task<T> PollStateAsync<T>(
+        Func<Task<T>> poll, Func<T, bool> wanted, TimeSpan deadline, TimedWait? wait)
+    {
+        T state = default!;
+        using (wait) await PollAsync(IsWantedAsync, () => $"the last state was:\n{state}", _ => 150, deadline);
+        return state;
+
+        async Task<bool> IsWantedAsync()
+        {
+            state = await poll();
+            return wanted(state);
         }
     }
 
@@ -69,5 +83,12 @@ internal static class Eventually
             var leftMs = Math.Max(1, (deadline - elapsed).TotalMilliseconds);
             await Task.Delay(TimeSpan.FromMilliseconds(Math.Min(pauseMs, leftMs)));
         }
+    }
+
+    internal readonly struct PromisedTime(TimeSpan limit)
+    {
+        /// <summary>Reads a state until it is the wanted one. The last read starts at the limit.</summary>
+        public Task<T> BecomesAsync<T>(Func<Task<T>> poll, Func<T, bool> wanted) =>
+            PollStateAsync(poll, wanted, limit, wait: null);
     }
 }

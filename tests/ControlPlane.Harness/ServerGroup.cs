@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using System.Text.Json;
 
 namespace ControlPlane.Harness;
@@ -68,7 +67,7 @@ public sealed class ServerGroup : IAsyncDisposable
         for (var index = 0; index < count; index++) group.Start(index);
         for (var index = 0; index < count; index++)
         {
-            await group.Server(index).WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(60));
+            await group.Server(index).WaitForLineAsync("Ready: ");
         }
 
         return group;
@@ -108,35 +107,37 @@ public sealed class ServerGroup : IAsyncDisposable
     {
         var server = Server(index);
         server.KillHard();
-        await server.WaitForExitAsync(TimeSpan.FromSeconds(10));
+        await server.WaitForExitAsync();
         _servers[index] = null;
     }
 
     /// <summary>Waits until the members report a leader, and returns its index.</summary>
-    public async Task<int> LeaderAsync(TimeSpan deadline)
+    public async Task<int> LeaderAsync()
     {
-        var clock = Stopwatch.StartNew();
-        var last = "none yet";
-        while (clock.Elapsed < deadline)
+        var leader = -1;
+        Finished? response = null;
+        await Eventually.UntilAsync(HasLeaderAsync, () => $"no server leads; the last response was: {response}");
+        return leader;
+
+        async Task<bool> HasLeaderAsync()
         {
             for (var index = 0; index < Count; index++)
             {
                 if (!IsRunning(index)) continue;
-                var response = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
+                response = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
                     _scratch.DirectoryPath, null, ["member", "list", "-o", "json", "--kubeconfig", KubeConfig(index)]);
-                last = response.ToString();
                 if (response.ExitCode != 0) continue;
                 foreach (var member in JsonDocument.Parse(response.Output).RootElement.GetProperty("members")
                     .EnumerateArray())
                 {
                     if (member.GetProperty("role").GetString() != "leader") continue;
-                    var leader = int.Parse(member.GetProperty("name").GetString()![1..]);
-                    if (IsRunning(leader)) return leader;
+                    leader = int.Parse(member.GetProperty("name").GetString()![1..]);
+                    if (IsRunning(leader)) return true;
                 }
             }
-        }
 
-        throw new TimeoutException($"no server leads after {deadline.TotalSeconds} s; last answer: {last}");
+            return false;
+        }
     }
 
     public async ValueTask DisposeAsync()

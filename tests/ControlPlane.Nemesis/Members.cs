@@ -8,8 +8,6 @@ namespace ControlPlane.Nemesis;
 /// <summary>The server processes under test, with their network and disks.</summary>
 internal sealed class Members : IAsyncDisposable
 {
-    private static readonly TimeSpan KillTimeout = TimeSpan.FromSeconds(10);
-
     private readonly Layout _layout;
     private readonly string? _faultLibrary;
     private readonly BinaryProcess?[] _processes;
@@ -99,7 +97,7 @@ internal sealed class Members : IAsyncDisposable
     {
         if (_processes[member] is not { } process) return;
         process.KillHard();
-        await process.WaitForExitAsync(KillTimeout);
+        await process.WaitForExitAsync();
         _isPaused[member] = false;
         _processes[member] = null;
     }

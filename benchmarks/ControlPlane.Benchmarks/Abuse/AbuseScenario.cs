@@ -35,7 +35,7 @@ internal static class AbuseScenario
         await using var server = BinaryProcess.Start(
             scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen",
             $"127.0.0.1:{port}", "--dashboard-listen", "127.0.0.1:0", "--kubeconfig", scratch["kubeconfig"]);
-        await server.WaitForLineAsync("Ready: ", TimeSpan.FromMinutes(1));
+        await server.WaitForLineAsync("Ready: ");
         using var connection =
             new ApiConnection(url, scratch["data/pki"], connectionCountMax: 1000, connectSecondsMax: 60);
         var abuses = new Abuses(connection, scratch["kubeconfig"], scratch);

@@ -70,7 +70,7 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
         var listen = $"127.0.0.1:{Scratch.FreePorts(1)[0]}";
         var server = BinaryProcess.Start(
             program, directory, null, ["server", "--name", "s1", "--data", "data", "--listen", listen]);
-        await server.WaitForLineAsync("Ready:", TimeSpan.FromSeconds(60));
+        await server.WaitForLineAsync("Ready:");
         var url = $"https://{listen}";
         var pki = $"{directory}/data/pki";
         var token = usesToken ? await LoadAccount.CreateTokenAsync(url, pki) : null;

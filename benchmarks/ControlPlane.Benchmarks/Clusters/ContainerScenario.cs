@@ -38,7 +38,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
     {
         await using var dev = BinaryProcess.Start(scratch.DirectoryPath, "dev", "--runtime", "images",
             "--data", "data", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0");
-        var ready = await dev.WaitForLineAsync("Ready: ", TimeSpan.FromMinutes(1));
+        var ready = await dev.WaitForLineAsync("Ready: ");
         using var api = new ApiConnection(ready.Split(' ')[1], scratch["data/pki"], connectSecondsMax: 30);
         Console.WriteLine("controlplane: from the API call until a watch shows the pod running, with its network");
         await MeasureAsync("controlplane-container", StartAsync);
@@ -66,7 +66,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
         var ctr = $"ctr -a {scratch["socket"]} -n benchmark";
         await using var daemon = BinaryProcess.Start("containerd", scratch.DirectoryPath, null,
             ["--root", scratch["root"], "--state", scratch["state"], "--address", scratch["socket"]]);
-        await daemon.WaitForLineAsync("successfully booted", TimeSpan.FromMinutes(1));
+        await daemon.WaitForLineAsync("successfully booted");
         try
         {
             Console.WriteLine("containerd: ctr run, in an empty network");

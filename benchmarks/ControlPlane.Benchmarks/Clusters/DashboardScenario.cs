@@ -103,8 +103,7 @@ internal static class DashboardScenario
         var script = Path.GetFullPath("tests/ControlPlane.Conformance/node/dashboard.mjs");
         var visits = Enumerable.Range(1, 6).Select(visit => $"{visit} paint /{(visit == 1 ? link.Fragment : "")}\n");
         var browser = await BinaryProcess.RunAsync("node", scratch.DirectoryPath, null,
-            [script, chromium, $"{new Uri(link, "/work")}", scratch.DirectoryPath], TimeSpan.FromMinutes(5),
-            string.Concat(visits));
+            [script, chromium, $"{new Uri(link, "/work")}", scratch.DirectoryPath], string.Concat(visits));
         var hasFailed = browser.ExitCode != 0 || browser.Output.Contains("FAILED");
         if (hasFailed) throw new InvalidOperationException($"{browser}");
         var times = browser.Output.Split('\n').Where(line => line.EndsWith(" ms")).Select(line => line.Split(' ')[^2]);

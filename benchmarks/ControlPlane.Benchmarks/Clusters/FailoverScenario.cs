@@ -27,7 +27,7 @@ internal static class FailoverScenario
         arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 3);
-        var leader = await group.LeaderAsync(TimeSpan.FromSeconds(30));
+        var leader = await group.LeaderAsync();
         group.StartAgent(leader, "--simulated-nodes", $"{nodes}", "--simulated-run-seconds", "2");
         var connections = Enumerable.Range(0, group.Count)
             .Select(index => new ApiConnection(group.Url(index), scratch["seed/pki"])).ToArray();

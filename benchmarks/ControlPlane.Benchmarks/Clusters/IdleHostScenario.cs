@@ -20,8 +20,6 @@ internal static class IdleHostScenario
           "controlplane.dev/ingress-http": "127.0.0.1:0", "controlplane.dev/ingress-https": "127.0.0.1:0"}}}
         """;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
-
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
@@ -31,10 +29,10 @@ internal static class IdleHostScenario
         var address = $"127.0.0.1:{Scratch.FreePorts(1)[0]}";
         await using var server = BinaryProcess.Start(
             scratch.DirectoryPath, "server", "--name", "host", "--data", "server", "--listen", address);
-        await server.WaitForLineAsync("Ready: ", Timeout);
+        await server.WaitForLineAsync("Ready: ");
         await using var agent = BinaryProcess.Start(scratch.DirectoryPath, "agent", "--name", "host",
             "--data", "agent", "--kubeconfig", "server/kubeconfig");
-        await agent.WaitForLineAsync("Ready: ", Timeout);
+        await agent.WaitForLineAsync("Ready: ");
         using var connection = new ApiConnection($"https://{address}", scratch["server/pki"]);
         await connection.PatchAsync("/api/v1/nodes/host", IngressNode, CancellationToken.None);
         await connection.CreateAsync(Ingresses, Ingress, CancellationToken.None);
@@ -47,7 +45,7 @@ internal static class IdleHostScenario
 
         // A pod outlives its agent.
         agent.Terminate();
-        await agent.WaitForExitAsync(Timeout);
+        await agent.WaitForExitAsync();
         proxy.Kill();
         return 0;
     }

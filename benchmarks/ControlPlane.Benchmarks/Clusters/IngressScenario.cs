@@ -22,8 +22,6 @@ internal static class IngressScenario
     // A name, because a client sends no SNI for an address.
     private const string Host = "localhost";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
-
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
@@ -39,7 +37,7 @@ internal static class IngressScenario
             + $"--ingress-tls-listen 127.0.0.1:{ports[1]}").Split(' '));
         try
         {
-            await dev.WaitForLineAsync("Ready: ", Timeout);
+            await dev.WaitForLineAsync("Ready: ");
             using var connection = new ApiConnection($"https://127.0.0.1:{ports[6]}", scratch["data/pki"]);
             using var ingress = await ProxyProcess.FindAsync(connection);
             var podAddress = await PodAddressAsync(connection, podPorts.Length);
@@ -65,7 +63,7 @@ internal static class IngressScenario
         finally
         {
             dev.Interrupt();
-            await dev.WaitForExitAsync(Timeout);
+            await dev.WaitForExitAsync();
         }
 
         return 0;
@@ -147,7 +145,7 @@ internal static class IngressScenario
         public async Task<string> MeasureAsync(int processId, string url)
         {
             // This also warms the proxy up.
-            await Eventually.BecomesAsync(() => RunWrkAsync(url, seconds: 2), HasSucceeded, Timeout);
+            await Eventually.BecomesAsync(() => RunWrkAsync(url, seconds: 2), HasSucceeded);
             using var process = Process.GetProcessById(processId);
             var before = process.TotalProcessorTime;
             var run = await RunWrkAsync(url, Seconds);
@@ -166,6 +164,6 @@ internal static class IngressScenario
             run.ExitCode == 0 && !run.Output.Contains("Non-2xx") && !run.Output.Contains("Socket errors");
 
         private Task<Finished> RunWrkAsync(string url, int seconds) => BinaryProcess.RunAsync("wrk", Directory, null,
-            ["-t1", $"-c{Connections}", $"-d{seconds}", "--latency", url], Timeout + TimeSpan.FromSeconds(seconds));
+            ["-t1", $"-c{Connections}", $"-d{seconds}", "--latency", url]);
     }
 }

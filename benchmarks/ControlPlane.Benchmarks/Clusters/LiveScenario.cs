@@ -37,7 +37,7 @@ internal static class LiveScenario
         var url = $"https://127.0.0.1:{Scratch.FreePorts(1)[0]}";
         await using var server = BinaryProcess.Start(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
             ["server", "--name", "s1", "--data", scratch["data"], "--listen", url[8..]]);
-        await server.WaitForLineAsync("Ready:", TimeSpan.FromSeconds(60));
+        await server.WaitForLineAsync("Ready:");
         var pki = scratch["data/pki"];
         using var writer = new ApiConnection(url, pki);
         using var reader = new ApiConnection(url, pki, connectionCountMax: 1100, connectSecondsMax: 30);

@@ -9,8 +9,6 @@ namespace ControlPlane.Benchmarks.Clusters;
 /// <summary>Finds the ingress proxy of a cluster whose only node is this host.</summary>
 internal static class ProxyProcess
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
-
     /// <summary>Waits until the proxy has published its address.</summary>
     public static async Task<Process> FindAsync(ApiConnection connection)
     {
@@ -26,7 +24,7 @@ internal static class ProxyProcess
     public static Task<List<JsonObject>> UntilListedAsync(
         ApiConnection connection, string path, int count, Func<JsonObject, bool> isReady)
     {
-        return Eventually.BecomesAsync(ListAsync, ready => ready.Count == count, Timeout);
+        return Eventually.BecomesAsync(ListAsync, ready => ready.Count == count);
 
         async Task<List<JsonObject>> ListAsync()
         {

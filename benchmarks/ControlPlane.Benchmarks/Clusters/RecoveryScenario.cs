@@ -18,8 +18,6 @@ internal static class RecoveryScenario
     private const int TolerationSeconds = 12;
     private const string PodsPath = "/api/v1/namespaces/default/pods";
 
-    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
-
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
@@ -68,7 +66,7 @@ internal static class RecoveryScenario
             var agent = BinaryProcess.Start(
                 scratch.DirectoryPath, "agent", "--kubeconfig", group.KubeConfig(0), "--data", scratch[$"agent-{name}"],
                 "--name", name, "--simulated-nodes", "1", "--simulated-capacity", $"cpu=64,memory=256Gi,pods={pods}");
-            await agent.WaitForLineAsync("Ready: ", StartTimeout);
+            await agent.WaitForLineAsync("Ready: ");
             return agent;
         }
     }

@@ -81,7 +81,7 @@ internal static class StartScenario
 
         record($"{name}, s to the first GET", clock.Elapsed.TotalSeconds);
         connection.Dispose();
-        await server.WaitForLineAsync("Ready", TimeSpan.FromMinutes(1));
+        await server.WaitForLineAsync("Ready");
         record($"{name}, CPU s until ready", server.ProcessorTime().TotalSeconds);
         record("controlplane get namespaces, CPU s", await CommandCpuSecondsAsync(binary, scratch));
         record("kubectl get namespaces, CPU s", await CommandCpuSecondsAsync("kubectl", scratch));

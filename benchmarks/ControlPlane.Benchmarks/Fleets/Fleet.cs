@@ -33,7 +33,8 @@ internal sealed class Fleet : IAsyncDisposable
             ]));
         }
 
-        return Task.WhenAll(Processes.Select(process => process.WaitForLineAsync("Ready", TimeSpan.FromMinutes(20))));
+        TestTimeout.RaiseTo(TimeSpan.FromMinutes(20));
+        return Task.WhenAll(Processes.Select(process => process.WaitForLineAsync("Ready")));
     }
 
     public async Task<FleetState> ReadAsync()
@@ -42,7 +43,7 @@ internal sealed class Fleet : IAsyncDisposable
         var states = await Task.WhenAll(Processes.Select(async process =>
         {
             if (!process.HasExited) process.WriteLine(query);
-            var line = await process.WaitForLineAsync(query, TimeSpan.FromMinutes(5));
+            var line = await process.WaitForLineAsync(query);
             return Array.ConvertAll(line.Split(' ')[1..], word => int.Parse(word, CultureInfo.InvariantCulture));
         }));
         return new(

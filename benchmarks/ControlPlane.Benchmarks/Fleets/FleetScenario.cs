@@ -76,7 +76,7 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
         await MeasureAsync("deploy", nodeCount * Replicas, "pod", () => DeployAsync(nodeCount));
         await MeasureAsync("rest", nodeCount * rest.TotalSeconds, "node and second", () => Task.Delay(rest));
         var pods = await PodUidsAsync();
-        var leader = await servers.LeaderAsync(Timeout);
+        var leader = await servers.LeaderAsync();
         await servers.KillAsync(leader);
         await RecoverAsync("leader killed", grace);
         await Task.WhenAll(Running.ToList().Select(servers.KillAsync));

@@ -10,8 +10,6 @@ namespace ControlPlane.Benchmarks.Members;
 /// </summary>
 internal sealed class MemberGroup : IAsyncDisposable
 {
-    private static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(60);
-
     private readonly List<BinaryProcess> _members = [];
     private int _commandCount;
 
@@ -29,7 +27,7 @@ internal sealed class MemberGroup : IAsyncDisposable
                 scratch.DirectoryPath, null, ["member", kind, $"{self}", ports, scratch[$"m{self}"]]));
         }
 
-        foreach (var member in group._members) await member.WaitForLineAsync("ready", CommandTimeout);
+        foreach (var member in group._members) await member.WaitForLineAsync("ready");
         return group;
     }
 
@@ -38,9 +36,8 @@ internal sealed class MemberGroup : IAsyncDisposable
     {
         var leader = await LeaderAsync();
         var before = ProcessorTime();
-        var response =
-            await SendCommandAsync(
-                leader, $"load {work} {clients} {seconds}", TimeSpan.FromSeconds(seconds) + CommandTimeout);
+        TestTimeout.RaiseTo(TimeSpan.FromSeconds(2 * seconds));
+        var response = await SendCommandAsync(leader, $"load {work} {clients} {seconds}");
         var cpu = ProcessorTime() - before;
         if (!response.StartsWith("load ")) throw new InvalidOperationException(response);
         var result = JsonSerializer.Deserialize<LoadResult>(response["load ".Length..])!;
@@ -60,7 +57,7 @@ internal sealed class MemberGroup : IAsyncDisposable
         {
             foreach (var member in _members)
             {
-                if (await SendCommandAsync(member, "leads", CommandTimeout) == "leads True") return member;
+                if (await SendCommandAsync(member, "leads") == "leads True") return member;
             }
 
             await Task.Delay(50);
@@ -70,11 +67,11 @@ internal sealed class MemberGroup : IAsyncDisposable
     }
 
     // Number each command to match it with its response.
-    private async Task<string> SendCommandAsync(BinaryProcess member, string command, TimeSpan timeout)
+    private async Task<string> SendCommandAsync(BinaryProcess member, string command)
     {
         var number = $"#{++_commandCount} ";
         member.WriteLine(number + command);
-        return (await member.WaitForLineAsync(number, timeout))[number.Length..];
+        return (await member.WaitForLineAsync(number))[number.Length..];
     }
 
     private TimeSpan ProcessorTime() =>

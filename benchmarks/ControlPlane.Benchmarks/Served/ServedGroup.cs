@@ -85,7 +85,7 @@ internal sealed class ServedGroup : IAsyncDisposable
     public async Task KillAsync(int member)
     {
         Member(member).KillHard();
-        await Member(member).WaitForExitAsync(WaitTimeout);
+        await Member(member).WaitForExitAsync();
         _members[member] = null;
     }
 

@@ -129,7 +129,7 @@ internal static class StoreScenario
         }
         else
         {
-            await group.Member(leader).WaitForExitAsync(TimeSpan.FromSeconds(30));
+            await group.Member(leader).WaitForExitAsync();
             group.Start(leader);
         }
 

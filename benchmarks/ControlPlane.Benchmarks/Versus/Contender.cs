@@ -25,7 +25,7 @@ internal sealed class Contender : IAsyncDisposable
     {
         await Start(BinaryProcess.BinaryPath,
                 $"server --name s --data s --listen 127.0.0.1:{_port} --node-monitor-grace-period 1h")
-            .WaitForLineAsync("Ready: ", StartTimeout);
+            .WaitForLineAsync("Ready: ");
         await LogInAsync();
     }
 
@@ -45,7 +45,7 @@ internal sealed class Contender : IAsyncDisposable
             --tls-cert-file=s/pki/server.crt --tls-private-key-file=s/pki/server.key --client-ca-file=s/pki/ca.crt
             --service-account-key-file=s/pki/server.crt --service-account-signing-key-file=s/pki/server.key
             --service-account-issuer=https://kubernetes.default.svc --disable-admission-plugins=TaintNodesByCondition
-            """).WaitForLineAsync("Serving securely", StartTimeout);
+            """).WaitForLineAsync("Serving securely");
         await WaitForAsync("/readyz");
         // With the default of 50 requests a second, the scheduler would measure its own rate limit.
         const string Client =

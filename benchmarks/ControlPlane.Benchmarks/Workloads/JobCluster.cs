@@ -76,7 +76,7 @@ internal sealed class JobCluster(Scratch scratch, ServerGroup group, ApiConnecti
             ["CP"] = BinaryProcess.BinaryPath,
             ["KUBECONFIG"] = group.KubeConfig(0),
         };
-        var result = await BinaryProcess.RunAsync("sh", scratch.DirectoryPath, environment, ["-ec", script], Timeout);
+        var result = await BinaryProcess.RunAsync("sh", scratch.DirectoryPath, environment, ["-ec", script]);
         return result.ExitCode == 0 ? result.Output.Trim() : throw new InvalidOperationException($"{script}: {result}");
     }
 

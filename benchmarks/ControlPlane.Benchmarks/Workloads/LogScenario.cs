@@ -49,7 +49,7 @@ internal sealed class LogScenario(JobCluster cluster, int turnCount)
         // The agent copies the logs for shippers, and the kernel writes them back.
         await cluster.ShellAsync("sync");
         await Eventually.BecomesAsync(
-            () => JobCluster.MeasureAsync(() => Task.Delay(1000)), used => used.CpuSeconds < 0.1, JobCluster.Timeout);
+            () => JobCluster.MeasureAsync(() => Task.Delay(1000)), used => used.CpuSeconds < 0.1);
 
         var megabytes = PodCount * new FileInfo(cluster.Scratch[file]).Length / 1e6;
         var grep = $"LC_ALL=C grep -iF deadlock {ForEachPod(file)}";

@@ -110,7 +110,7 @@ internal sealed class TaskScenario(JobCluster cluster, int taskCount)
         var clock = Stopwatch.StartNew();
         var running = submit(name, count, $"echo >>{file}");
         await Eventually.UntilAsync(
-            () => running.IsFaulted || new FileInfo(file).Length == count, () => $"{name} to end", JobCluster.Timeout);
+            () => running.IsFaulted || new FileInfo(file).Length == count, () => $"{name} to end");
         var seconds = clock.Elapsed.TotalSeconds;
         await running;
         return seconds;

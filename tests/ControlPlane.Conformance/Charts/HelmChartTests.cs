@@ -11,19 +11,19 @@ public sealed class HelmChartTests : IDisposable
     private readonly Scratch _scratch = new();
     private readonly HashSet<string> _hookUids = [];
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_chart_with_CRDs_RBAC_hooks_and_webhooks_installs_upgrades_rolls_back_and_uninstalls()
     {
         KubernetesTools.Require("helm");
         await using var cluster = BinaryProcess.Start(_scratch.DirectoryPath, ("dev --runtime process --data data"
             + " --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0 --kubeconfig kubeconfig").Split(' '));
-        await cluster.WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(90));
+        await cluster.WaitForLineAsync("Ready: ");
         var chart = Path.Combine(Repository.Root, "tests/ControlPlane.Conformance/Charts/widgets");
         var release = $"demo {chart} --set port={Scratch.FreePorts(1)[0]}";
 
         await RunAsync($"helm install {release} --create-namespace");
         await AssertHookRanAsync("red");
-        await RunAsync("kubectl wait apiservice/v1.reports.example.com --for=condition=Available --timeout=100s");
+        await RunAsync($"kubectl wait apiservice/v1.reports.example.com --for=condition=Available {TestTimeout.Flag}");
         Assert.Equal("red", await CreateWidgetAsync(size: 3));
         Assert.Contains("\"validating.widgets.example.com\" denied the request: the limit is 3", await DenyAsync(4));
         Assert.Equal(
@@ -68,8 +68,7 @@ public sealed class HelmChartTests : IDisposable
     {
         var result = await BinaryProcess.RunAsync(
             KubernetesTools.Require("kubectl"), _scratch.DirectoryPath, null,
-            ["create", "-f", "-", "--kubeconfig=kubeconfig", "--cache-dir=cache"], TimeSpan.FromSeconds(120),
-            Widget(size));
+            ["create", "-f", "-", "--kubeconfig=kubeconfig", "--cache-dir=cache"], Widget(size));
         Assert.Equal(1, result.ExitCode);
         return $"{result}";
     }

@@ -7,8 +7,6 @@ namespace ControlPlane.Conformance.Clients;
 /// </summary>
 public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
-
     private const string Web = """
         apiVersion: apps/v1
         kind: Deployment
@@ -40,20 +38,19 @@ public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServe
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
         await kubectl.OkWithInputAsync(Web, "-n", space, "apply", "-f", "-");
         // Rollback targets only a version that has been available.
-        await RunAsync("rollout", "status", "deployment/web", "--timeout=120s");
+        await RunAsync("rollout", "status", "deployment/web");
 
         // Without a failing probe, the pod would count as available until its exit is reported.
         var broken = Web.Replace("sleep 3600", "exit 3").Replace("/bin/true", "/bin/false");
         await kubectl.OkWithInputAsync(broken, "-n", space, "apply", "-f", "-");
         await Eventually.BecomesAsync(
             () => RunAsync("describe", "deployment", "web"),
-            shown => shown.Contains("Rolled back from revision 2 to 1"), Deadline);
+            shown => shown.Contains("Rolled back from revision 2 to 1"));
         Assert.Contains(
             "deployment/web", await RunAsync("get", "events", "--field-selector", "reason=DeploymentRollback"));
         Assert.Equal("sleep 3600", await RunAsync(
             "get", "deployment", "web", "-o", "jsonpath={.spec.template.spec.containers[0].args[0]}"));
-        await Eventually.BecomesAsync(
-            () => RunAsync("get", "deployment", "web"), shown => shown.Contains("1/1"), Deadline);
+        await Eventually.BecomesAsync(() => RunAsync("get", "deployment", "web"), shown => shown.Contains("1/1"));
         await kubectl.OkAsync("delete", "namespace", space);
     }
 

@@ -11,12 +11,12 @@ public sealed class CustomKindTests(DevServer server) : IClassFixture<DevServer>
         var space = "custom-" + version.Replace('.', '-');
         await kubectl.OkAsync("create", "namespace", space);
         await kubectl.OkAsync("apply", "-f", Example("customresourcedefinition.yaml"));
-        await kubectl.OkAsync("wait", "--for=condition=established", "crd/websites.example.dev", "--timeout=60s");
+        await kubectl.OkAsync("wait", "--for=condition=established", "crd/websites.example.dev");
         await using var watch = kubectl.Start("-n", space, "get", "websites", "-w");
         Assert.Equal(
             "website.example.dev/hello created\n",
             await kubectl.OkAsync("-n", space, "apply", "-f", Example("website.yaml")));
-        await watch.WaitForLineAsync("hello", TimeSpan.FromSeconds(120));
+        await watch.WaitForLineAsync("hello");
         Assert.Equal(
             "website.example.dev/hello unchanged\n",
             await kubectl.OkAsync("-n", space, "apply", "-f", Example("website.yaml")));
@@ -53,7 +53,7 @@ public sealed class CustomKindTests(DevServer server) : IClassFixture<DevServer>
         await In(space, "delete", "web", "hello", "--wait=false");
         Assert.NotEqual("", await In(space, "get", "web", "hello", "-o", "jsonpath={.metadata.deletionTimestamp}"));
         await In(space, "patch", "web", "hello", "--type=merge", "-p", """{"metadata":{"finalizers":null}}""");
-        await In(space, "wait", "--for=delete", "web/hello", "--timeout=60s");
+        await In(space, "wait", "--for=delete", "web/hello");
 
         await kubectl.OkAsync("-n", space, "apply", "-f", Example("website.yaml"));
         // Waits until the objects are deleted too.

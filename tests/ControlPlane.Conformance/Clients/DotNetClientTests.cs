@@ -1,4 +1,5 @@
 using System.Net;
+using ControlPlane.Harness;
 using k8s;
 using k8s.Autorest;
 using k8s.Models;
@@ -10,8 +11,6 @@ namespace ControlPlane.Conformance.Clients;
 /// </summary>
 public sealed class DotNetClientTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
-
     [Fact]
     public async Task Typed_objects_are_created_read_replaced_patched_and_deleted()
     {
@@ -82,8 +81,7 @@ public sealed class DotNetClientTests(DevServer server) : IClassFixture<DevServe
         var space = await NamespaceAsync(client, "watched");
         var before =
             await client.CoreV1.ListNamespacedConfigMapAsync(space, labelSelector: "app=w", cancellationToken: Token);
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Token);
-        deadline.CancelAfter(Timeout);
+        using var deadline = TestTimeout.CreateSource();
         var seen = new List<string>();
         var watching = Task.Run(async () =>
         {

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Clients;
 
@@ -8,8 +9,6 @@ namespace ControlPlane.Conformance.Clients;
 /// </summary>
 public sealed class ExecTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
     /// <summary>One kubectl version per protocol.</summary>
     public static TheoryData<string> Versions() =>
         [Kubectl.Slow(Kubectl.Newest), Kubectl.Slow("1.27"), Kubectl.Slow("1.30")];
@@ -23,7 +22,7 @@ public sealed class ExecTests(DevServer server) : IClassFixture<DevServer>
         await kubectl.OkAsync("create", "namespace", space);
         await kubectl.OkAsync(
             "-n", space, "run", "web", "--image=one", "--grace-period=1", "--command", "--", "sleep", "1000");
-        await kubectl.OkAsync("-n", space, "wait", "--for=condition=Ready", "pod/web", "--timeout=120s");
+        await kubectl.OkAsync("-n", space, "wait", "--for=condition=Ready", "pod/web");
 
         Assert.Equal("typed", await kubectl.OkWithInputAsync("typed", "-n", space, "exec", "-i", "web", "--", "cat"));
         var failed = await kubectl.RunAsync("-n", space, "exec", "web", "--", "sh", "-c", "echo a; echo b >&2; exit 3");
@@ -44,17 +43,17 @@ public sealed class ExecTests(DevServer server) : IClassFixture<DevServer>
         program.Start();
         await using var forward = kubectl.Start(
             "-n", space, "port-forward", "pod/web", $":{((IPEndPoint)program.LocalEndpoint).Port}");
-        var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:", Timeout);
+        var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:");
         using var client = new TcpClient();
         await client.ConnectAsync(IPEndPoint.Parse(line.Split(' ')[2]));
-        using var accepted = await program.AcceptTcpClientAsync().WaitAsync(Timeout);
+        using var accepted = await program.AcceptTcpClientAsync().OrTimeoutAsync();
         var stream = client.GetStream();
         await stream.WriteAsync("question"u8.ToArray());
         client.Client.Shutdown(SocketShutdown.Send);
-        Assert.Equal("question", await new StreamReader(accepted.GetStream()).ReadToEndAsync().WaitAsync(Timeout));
+        Assert.Equal("question", await new StreamReader(accepted.GetStream()).ReadToEndAsync().OrTimeoutAsync());
         await accepted.GetStream().WriteAsync("answer"u8.ToArray());
         accepted.Close();
-        Assert.Equal("answer", await new StreamReader(stream).ReadToEndAsync().WaitAsync(Timeout));
+        Assert.Equal("answer", await new StreamReader(stream).ReadToEndAsync().OrTimeoutAsync());
         forward.Interrupt();
     }
 }

@@ -7,15 +7,13 @@ public sealed class JavaScriptClientTests(DevServer server) : IClassFixture<DevS
 {
     private const string Package = "@kubernetes/client-node";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
     [Fact]
     public async Task Typed_calls_patches_pages_errors_and_logs_work_as_the_client_expects()
     {
         var node = NodeClient.Find(Package);
         await using var script = node.Start(
             server.Scratch.DirectoryPath, "kubernetes-crud.mjs", server.KubeConfig, "script");
-        await script.WaitForLineAsync("end", TimeSpan.FromSeconds(90));
+        await script.WaitForLineAsync("end");
         Assert.Equal(
             """
             created: one 1 true
@@ -36,7 +34,7 @@ public sealed class JavaScriptClientTests(DevServer server) : IClassFixture<DevS
             """, script.Output);
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task An_informer_survives_a_server_crash_and_restart()
     {
         var node = NodeClient.Find(Package);
@@ -46,27 +44,27 @@ public sealed class JavaScriptClientTests(DevServer server) : IClassFixture<DevS
         string[] start = ["dev", "--data", scratch["data"], "--listen",
             $"127.0.0.1:{Scratch.FreePorts(1)[0]}", "--dashboard-listen", "127.0.0.1:0", "--kubeconfig", kubeconfig];
         await using var first = BinaryProcess.Start(scratch.DirectoryPath, start);
-        await first.WaitForLineAsync("Ready: ", Timeout);
+        await first.WaitForLineAsync("Ready: ");
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, kubeconfig, scratch);
         await kubectl.OkAsync("create", "namespace", "followed");
         await kubectl.OkAsync("-n", "followed", "create", "configmap", "early");
 
         await using var informer = node.Start(scratch.DirectoryPath, "informer.mjs", kubeconfig, "followed");
-        await informer.WaitForLineAsync("add early", Timeout);
+        await informer.WaitForLineAsync("add early");
         await kubectl.OkAsync("-n", "followed", "create", "configmap", "doomed");
-        await informer.WaitForLineAsync("add doomed", Timeout);
+        await informer.WaitForLineAsync("add doomed");
         await kubectl.OkAsync("-n", "followed", "label", "configmap", "early", "a=b");
-        await informer.WaitForLineAsync("update early", Timeout);
+        await informer.WaitForLineAsync("update early");
 
         first.KillHard();
-        await informer.WaitForLineAsync("error ", Timeout);
+        await informer.WaitForLineAsync("error ");
         await using var second = BinaryProcess.Start(scratch.DirectoryPath, start);
-        await second.WaitForLineAsync("Ready: ", Timeout);
+        await second.WaitForLineAsync("Ready: ");
         await kubectl.OkAsync("-n", "followed", "delete", "configmap", "doomed");
         await kubectl.OkAsync("-n", "followed", "create", "configmap", "late");
-        await informer.WaitForLineAsync("add late", Timeout);
-        await informer.WaitForLineAsync("delete doomed", Timeout);
+        await informer.WaitForLineAsync("add late");
+        await informer.WaitForLineAsync("delete doomed");
         informer.WriteLine("show");
-        Assert.Equal("holds early late", await informer.WaitForLineAsync("holds ", Timeout));
+        Assert.Equal("holds early late", await informer.WaitForLineAsync("holds "));
     }
 }

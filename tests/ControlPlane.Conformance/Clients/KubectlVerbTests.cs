@@ -76,11 +76,9 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
     {
         var (kubectl, space) = await StartAsync(version, "logs");
         await kubectl.OkWithInputAsync(Talker, "-n", space, "apply", "-f", "-");
-        await kubectl.OkAsync(
-            "-n", space, "wait", "--for=jsonpath={.status.phase}=Running", "pod/talker", "--timeout=30s");
+        await kubectl.OkAsync("-n", space, "wait", "--for=jsonpath={.status.phase}=Running", "pod/talker");
         Assert.Equal("one\ntwo\n", await kubectl.OkAsync("-n", space, "logs", "-f", "talker"));
-        await kubectl.OkAsync(
-            "-n", space, "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/talker", "--timeout=30s");
+        await kubectl.OkAsync("-n", space, "wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/talker");
         Assert.Equal("two\n", await kubectl.OkAsync("-n", space, "logs", "--tail=1", "talker"));
         Assert.Matches(
             @"^\d{4}-\d\d-\d\dT\S+Z one\n", await kubectl.OkAsync("-n", space, "logs", "--timestamps", "talker"));
@@ -96,7 +94,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         var (kubectl, space) = await StartAsync(version, "watch");
         await using var watch = kubectl.Start("-n", space, "get", "jobs", "-w");
         await kubectl.OkWithInputAsync(Sleeper, "-n", space, "apply", "-f", "-");
-        await watch.WaitForLineAsync("Running", TimeSpan.FromSeconds(30));
+        await watch.WaitForLineAsync("Running");
         Assert.Contains(
             "deleted", await kubectl.OkAsync("-n", space, "delete", "job", "sleeper", "--cascade=foreground"));
         Assert.Equal("", await kubectl.OkAsync("-n", space, "get", "jobs,pods", "-o", "name"));
@@ -130,7 +128,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
             await kubectl.OkAsync("-n", space, "create", "secret", "generic", "s", "--from-literal=k=v"));
         Assert.Equal(
             "serviceaccount/robot created\n", await kubectl.OkAsync("-n", space, "create", "serviceaccount", "robot"));
-        await kubectl.OkAsync("-n", space, "wait", "--for=condition=complete", "job/quick", "job/now", "--timeout=60s");
+        await kubectl.OkAsync("-n", space, "wait", "--for=condition=complete", "job/quick", "job/now");
         Assert.Contains("Completed", await kubectl.OkAsync("-n", space, "get", "events"));
         Assert.Contains("quick", await kubectl.OkAsync("-n", space, "get", "all"));
         Assert.Contains(
@@ -145,8 +143,8 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         var (kubectl, space) = await StartAsync(version, "gone");
         await kubectl.OkWithInputAsync(Sleeper, "-n", space, "apply", "-f", "-");
         await Eventually.BecomesAsync(() => kubectl.OkAsync("-n", space, "get", "pods", "-o", "name"),
-            pods => pods.Length > 0, TimeSpan.FromSeconds(30));
-        Assert.Contains("deleted", await kubectl.OkAsync("delete", "namespace", space, "--timeout=60s"));
+            pods => pods.Length > 0);
+        Assert.Contains("deleted", await kubectl.OkAsync("delete", "namespace", space));
         Assert.Equal(
             "", await kubectl.OkAsync("-n", space, "get", "jobs,pods,configmaps", "-o", "name", "--ignore-not-found"));
     }

@@ -17,23 +17,23 @@ public sealed class LiveHubTests(DevServer server) : IClassFixture<DevServer>
         var pki = server.Scratch["data/pki"];
         await using var client = node.Start(server.Scratch.DirectoryPath, "watch-hub.mjs",
             server.Url, $"{pki}/ca.crt", $"{pki}/admin.crt", $"{pki}/admin.key", space, protocol);
-        await client.WaitForLineAsync("ADDED before ", TimeSpan.FromSeconds(30));
-        await client.WaitForLineAsync("BOOKMARK - ", TimeSpan.FromSeconds(30));
+        await client.WaitForLineAsync("ADDED before ");
+        await client.WaitForLineAsync("BOOKMARK - ");
 
         await kubectl.OkAsync("-n", space, "create", "configmap", "during");
-        await client.WaitForLineAsync("ADDED during ", TimeSpan.FromSeconds(30));
+        await client.WaitForLineAsync("ADDED during ");
         await kubectl.OkAsync("-n", space, "label", "configmap", "during", "a=b");
-        await client.WaitForLineAsync("MODIFIED during ", TimeSpan.FromSeconds(30));
+        await client.WaitForLineAsync("MODIFIED during ");
 
         client.WriteLine("disconnect");
-        await client.WaitForLineAsync("disconnected", TimeSpan.FromSeconds(30));
+        await client.WaitForLineAsync("disconnected");
         await kubectl.OkAsync("-n", space, "create", "configmap", "away");
         await kubectl.OkAsync("-n", space, "delete", "configmap", "during");
         client.WriteLine("connect");
-        await client.WaitForLineAsync("ADDED away ", TimeSpan.FromSeconds(30));
-        await client.WaitForLineAsync("DELETED during ", TimeSpan.FromSeconds(30));
+        await client.WaitForLineAsync("ADDED away ");
+        await client.WaitForLineAsync("DELETED during ");
         client.WriteLine("end");
-        await client.WaitForExitAsync(TimeSpan.FromSeconds(30));
+        await client.WaitForExitAsync();
 
         Assert.Single(client.Output.Split('\n'), line => line.StartsWith("ADDED before "));
         Assert.Single(client.Output.Split('\n'), line => line.StartsWith("ADDED away "));

@@ -28,7 +28,7 @@ public sealed class LongRequestTests(DevServer server) : IClassFixture<DevServer
         Assert.Equal(expected, response.StatusCode);
     }
 
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task Kubectl_can_send_a_long_selector_and_command_and_fails_promptly_beyond_the_limit()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
@@ -36,7 +36,7 @@ public sealed class LongRequestTests(DevServer server) : IClassFixture<DevServer
             "--annotations=controlplane.dev/runtime=process", "--command", "--", "sleep", "600");
         var selector = $"a in ({string.Join(',', Enumerable.Range(0, 8000).Select(i => $"value-{i}"))})";
         Assert.Contains("pod/long", await kubectl.OkAsync("get", "pods", "-o", "name", "-l", selector));
-        await kubectl.OkAsync("wait", "pod/long", "--for=condition=Ready", "--timeout=120s");
+        await kubectl.OkAsync("wait", "pod/long", "--for=condition=Ready");
 
         // Linux limits one argument to 128 KiB.
         var words = Enumerable.Repeat(new string('a', 100_000), 9);

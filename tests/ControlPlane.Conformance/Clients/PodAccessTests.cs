@@ -19,8 +19,6 @@ namespace ControlPlane.Conformance.Clients;
 /// </summary>
 public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>, IAsyncLifetime
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
     private readonly string _name = $"web-{Guid.NewGuid():N}"[..12];
     private Kubernetes _client = null!;
     private HttpClient _http = null!;
@@ -32,7 +30,7 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
 
     public async ValueTask InitializeAsync()
     {
-        await server.Process.WaitForLineAsync("export ", Timeout);
+        await server.Process.WaitForLineAsync("export ");
         _client = new(KubernetesClientConfiguration.BuildConfigFromConfigFile(server.KubeConfig));
         var tls = ClientTls.Of(KubeConfig.Load(server.KubeConfig).Resolve());
         _http = new(new SocketsHttpHandler { SslOptions = tls, AllowAutoRedirect = false })
@@ -53,7 +51,7 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
               - {name: c, image: i, command: [sh, -c, "echo up; sleep 600"], ports: [{containerPort: {{_port}} }]}
             """), "default");
         _pod = await Eventually.BecomesAsync(() => _client.CoreV1.ReadNamespacedPodAsync(_name, "default"),
-            pod => pod.Status.Phase == "Running", Timeout);
+            pod => pod.Status.Phase == "Running");
     }
 
     public async ValueTask DisposeAsync()
@@ -86,7 +84,7 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
                 protocol.StartsWith('v') ? JsonNode.Parse(result)!["message"]!.ToString() : result);
         }
 
-        await Eventually.BecomesAsync(() => _http.GetStringAsync($"{PodPath}/log"), log => log == "up\n", Timeout);
+        await Eventually.BecomesAsync(() => _http.GetStringAsync($"{PodPath}/log"), log => log == "up\n");
         foreach (var protocol in (string[])["", "binary.k8s.io", "base64.binary.k8s.io"])
         {
             using var socket = await ConnectAsync(protocol, $"{PodPath}/log");
@@ -120,7 +118,7 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
         var service = $"/api/v1/namespaces/default/services/{_name}";
         var node = $"/api/v1/nodes/{_pod.Spec.NodeName}";
         await Eventually.BecomesAsync(
-            () => _http.GetAsync($"{service}/proxy/"), response => response.IsSuccessStatusCode, Timeout);
+            () => _http.GetAsync($"{service}/proxy/"), response => response.IsSuccessStatusCode);
         foreach (var target in (string[])[PodPath, $"{PodPath}:{_port}", $"{service}:80", $"{service}:http",
             $"{node}:{_port}"])
         {
@@ -188,7 +186,7 @@ public sealed class PodAccessTests(DevServer server) : IClassFixture<DevServer>,
 
     private static async Task<List<byte[]>> ReadAllAsync(WebSocket socket)
     {
-        using var deadline = new CancellationTokenSource(Timeout);
+        using var deadline = TestTimeout.CreateSource();
         var messages = new List<byte[]>();
         var buffer = new byte[1 << 16];
         for (var length = 0; ;)

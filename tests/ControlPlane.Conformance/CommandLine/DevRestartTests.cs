@@ -6,9 +6,7 @@ namespace ControlPlane.Conformance.CommandLine;
 /// <summary>Interrupts <c>controlplane dev</c> and restarts it on the same data directory.</summary>
 public sealed class DevRestartTests
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Stopping_dev_fails_no_job_and_its_pods_run_again_after_the_next_start()
     {
         using var scratch = new Scratch();
@@ -16,30 +14,29 @@ public sealed class DevRestartTests
         {
             await OkAsync(Job("never", "Never") + "---\n" + Job("on-failure", "OnFailure"), "apply", "-f", "-");
             await Eventually.BecomesAsync(PodsAsync,
-                pods => pods.Count(pod => (string?)pod["status"]?["phase"] == "Running") == 2, Timeout);
+                pods => pods.Count(pod => (string?)pod["status"]?["phase"] == "Running") == 2);
             // Running only means started. The process needs a moment to write its marker file.
             foreach (var job in new[] { "job/never", "job/on-failure" })
             {
-                await Eventually.BecomesAsync(() => OkAsync(null, "logs", job), log => log.Contains("begun"), Timeout);
+                await Eventually.BecomesAsync(() => OkAsync(null, "logs", job), log => log.Contains("begun"));
             }
 
             first.Interrupt();
-            Assert.Equal(0, await first.WaitForExitAsync(Timeout));
+            Assert.Equal(0, await first.WaitForExitAsync());
         }
 
         await using var second = await StartAsync();
         var ended = await Eventually.BecomesAsync(PodsAsync,
-            pods => pods.All(pod => (string?)pod["status"]?["phase"] == "Succeeded"), Timeout);
+            pods => pods.All(pod => (string?)pod["status"]?["phase"] == "Succeeded"));
         Assert.All(ended, pod => Assert.Equal(1, (int)pod["status"]!["containerStatuses"]![0]!["restartCount"]!));
-        await Eventually.BecomesAsync(() => OkAsync(null, "get", "jobs"), jobs => jobs.Split("1/1").Length == 3,
-            Timeout);
+        await Eventually.BecomesAsync(() => OkAsync(null, "get", "jobs"), jobs => jobs.Split("1/1").Length == 3);
 
         async Task<BinaryProcess> StartAsync()
         {
             var dev = BinaryProcess.Start(
                 scratch.DirectoryPath, "dev", "--data",
                     scratch["data"], "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0");
-            await dev.WaitForLineAsync("Ready: ", Timeout);
+            await dev.WaitForLineAsync("Ready: ");
             return dev;
         }
 

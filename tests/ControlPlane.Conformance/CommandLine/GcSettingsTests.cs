@@ -5,7 +5,7 @@ namespace ControlPlane.Conformance.CommandLine;
 /// <summary>Verifies the GC settings, because the build and the runtime silently ignore a misspelled one.</summary>
 public sealed class GcSettingsTests
 {
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_server_uses_server_GC_with_one_heap()
     {
         Assert.SkipWhen(Environment.ProcessorCount == 1, "with one processor the runtime has no server mode");

@@ -61,9 +61,7 @@ public sealed class ImportTests
             volumes: ["./conf:/etc/shop", "./fixed:/fixed:ro"]
         """;
 
-    private static readonly TimeSpan Timeout = JsonCluster.Timeout;
-
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_Compose_app_starts_in_order_and_keeps_its_data_in_every_version()
     {
         Assert.SkipWhen(TestImage.FindBinary("busybox") is null, "busybox is not installed");
@@ -76,7 +74,7 @@ public sealed class ImportTests
         var environment = new Dictionary<string, string> { ["CONTROLPLANE_RUNTIME"] = "images" };
         await using var dev = BinaryProcess.Start(BinaryProcess.BinaryPath, scratch.DirectoryPath, environment,
             ["dev", "--data", "data", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0"]);
-        await dev.WaitForLineAsync("Ready: ", Timeout);
+        await dev.WaitForLineAsync("Ready: ");
         await RunAsync("image", "load", "--data", "data", "app.tar");
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["data/kubeconfig"], scratch);
 
@@ -87,7 +85,7 @@ public sealed class ImportTests
         {
             environment["VERSION"] = version;
             await kubectl.OkWithInputAsync(await RunAsync("import", "compose.yaml"), "apply", "-f", "-");
-            var rollout = await kubectl.RunAsync(["rollout", "status", "deploy/api", "--timeout=90s"], null, Timeout);
+            var rollout = await kubectl.RunAsync(["rollout", "status", "deploy/api"], null);
             if (rollout.ExitCode != 0) Assert.Fail(await kubectl.OkAsync("get", "pods,events"));
             log = $"{log}db {version}\nmigrate {version}\napi {version}\n";
             state = $"{state}api {version}\n";
@@ -120,14 +118,14 @@ public sealed class ImportTests
         {
             string[] client = ["exec", "deployment/client", "--"];
             await Eventually.BecomesAsync(
-                () => kubectl.RunAsync([.. client, "pg_isready", "-h", host]), run => run.ExitCode == 0, Timeout);
+                () => kubectl.RunAsync([.. client, "pg_isready", "-h", host]), run => run.ExitCode == 0);
             return await kubectl.OkAsync([.. client, "psql", "-h", host, "-Atc", sql]);
         }
 
         async Task<string> RunAsync(params string[] arguments)
         {
             var result = await BinaryProcess.RunAsync(
-                BinaryProcess.BinaryPath, scratch.DirectoryPath, environment, arguments, Timeout);
+                BinaryProcess.BinaryPath, scratch.DirectoryPath, environment, arguments);
             Assert.True(result.ExitCode == 0, result.ToString());
             return result.Output;
         }

@@ -19,27 +19,25 @@ public sealed partial class ManualTests
 
         """;
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
-
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
     public Task Getting_started_prints_what_the_page_shows(string version) =>
         RunAsync("docs/getting-started.md", version);
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public Task The_shared_pool_prints_what_the_page_shows() => RunAsync("docs/guides/frameworks.md", Kubectl.Newest);
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public Task Workflows_print_what_the_page_shows() => RunAsync("docs/guides/workflows.md", Kubectl.Newest);
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public Task Deploying_prints_what_the_page_shows() => DeployAsync("docs/guides/deploy.md");
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public Task The_readme_deploys_an_app_and_runs_a_job() =>
         DeployAsync("README.md", edit: page => $"```console\n$ controlplane dev\n```\n{page}");
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public Task The_registry_prints_what_the_page_shows()
     {
         Assert.SkipWhen(TestImage.FindBinary("skopeo") is null, "skopeo is not installed");
@@ -47,19 +45,19 @@ public sealed partial class ManualTests
             (scratch, _) => BusyBoxImage.Build().Save(scratch["busybox.tar"], "busybox:latest"));
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public Task Users_are_added_and_revoked_as_the_page_shows() =>
         RunAsync("docs/guides/users.md", Kubectl.Newest, edit: page => RunningCluster + page);
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public Task Permissions_are_granted_as_the_page_shows() =>
         RunAsync("docs/guides/permissions.md", Kubectl.Newest, edit: page => RunningCluster + page);
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public Task Queues_get_the_shares_that_the_page_shows() => RunAsync("docs/guides/queues.md", Kubectl.Newest);
 
     // PluginTests covers the same workflow in .ci/run.
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "plugins")]
     public Task The_first_plug_in_runs_as_the_page_shows()
@@ -72,7 +70,7 @@ public sealed partial class ManualTests
     }
 
     // It opens a fixed port on the node's address, so .ci/long.d/ingress gives it a network namespace.
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "ingress")]
     public Task The_ingress_guide_prints_what_the_page_shows() => RunAsync("docs/guides/ingress.md", Kubectl.Newest);
@@ -115,7 +113,7 @@ public sealed partial class ManualTests
             : "";
         await using var dev = BinaryProcess.Start("bash", scratch.DirectoryPath, environment,
             ["-c", $"exec {steps[0].Command} --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0 {ingress}"]);
-        await dev.WaitForLineAsync("Dashboard: ", Deadline);
+        await dev.WaitForLineAsync("Dashboard: ");
         AssertPrints(steps[0].Command, steps[0].Output, dev.Output);
 
         // Each command gets its own shell, which passes its exports on in a file.
@@ -130,17 +128,18 @@ public sealed partial class ManualTests
                     File.Copy(scratch["exports"], scratch["background"]);
                     background = BinaryProcess.Start(
                         "bash", scratch.DirectoryPath, environment, ["-c", $". ./background; exec {command[..^1]}"]);
-                    foreach (var line in output) await background.WaitForLineAsync(line, Deadline);
+                    foreach (var line in output) await background.WaitForLineAsync(line);
                     continue;
                 }
 
                 // These show a state that controllers reach after the previous command has returned.
                 var isPolled = command.StartsWith("kubectl get ") || command.StartsWith("curl http://127.0.0.1:");
-                var script = $". ./exports; trap 'export -p >exports' EXIT; {command}";
+                var withTimeout = command.Replace("kubectl wait ", $"kubectl wait {TestTimeout.Flag} ");
+                var script = $". ./exports; trap 'export -p >exports' EXIT; {withTimeout}";
                 var finished = await Eventually.BecomesAsync(
                     () => BinaryProcess.RunAsync(
-                        "bash", scratch.DirectoryPath, environment, ["-euo", "pipefail", "-c", script], Deadline),
-                    result => !isPolled || MissingLine(output, result.Output) is null, Deadline / 2);
+                        "bash", scratch.DirectoryPath, environment, ["-euo", "pipefail", "-c", script]),
+                    result => !isPolled || MissingLine(output, result.Output) is null);
                 Assert.True(finished.ExitCode == 0, $"{command}: {finished}");
                 AssertPrints(command, output, finished.Output);
             }
@@ -153,7 +152,7 @@ public sealed partial class ManualTests
         }
 
         dev.Interrupt();
-        Assert.Equal(0, await dev.WaitForExitAsync(Deadline));
+        Assert.Equal(0, await dev.WaitForExitAsync());
     }
 
     private static async Task DeployAsync(string page, Func<string, string>? edit = null)

@@ -24,21 +24,19 @@ public sealed class PlanTests
                 resources: {requests: {cpu: 14}}
         """;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_plan_changes_nothing_and_matches_the_actual_placement()
     {
         using var scratch = new Scratch();
         await using var dev = BinaryProcess.Start(
             scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "2");
-        await dev.WaitForLineAsync("Ready: ", Timeout);
+        await dev.WaitForLineAsync("Ready: ");
         var file = scratch["web.yaml"];
         await File.WriteAllTextAsync(file, Web, TestContext.Current.CancellationToken);
 
         // Two fit on each of the two nodes.
-        await Eventually.BecomesAsync(PlanAsync, plan => plan == "2 2, 1 waits: Insufficient cpu", Timeout);
+        await Eventually.BecomesAsync(PlanAsync, plan => plan == "2 2, 1 waits: Insufficient cpu");
         Assert.Equal("", await RunAsync("get", "pods", "-o", "name"));
 
         // The server warns about the template and again about the dry-run pod. The user sees the warning once.
@@ -47,7 +45,7 @@ public sealed class PlanTests
         Assert.Single(before.Error.Split('\n'), line => line.Contains(".hostUsers: has no effect"));
 
         await RunAsync("apply", "-f", file);
-        await Eventually.BecomesAsync(RunningAsync, nodes => nodes == "2 2", Timeout);
+        await Eventually.BecomesAsync(RunningAsync, nodes => nodes == "2 2");
         // Running pods stay. The pending pod is not counted as scheduled, and the plan explains why it is pending.
         var plan = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
             ["plan", "-f", file, "--kubeconfig", scratch["data/kubeconfig"]]);
@@ -77,7 +75,7 @@ public sealed class PlanTests
         }
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_plan_considers_the_whole_file_and_quantifies_why_a_gang_is_pending()
     {
         const string Team = """
@@ -112,17 +110,17 @@ public sealed class PlanTests
         await using var dev = BinaryProcess.Start(
             scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "1");
-        await dev.WaitForLineAsync("export ", Timeout);
+        await dev.WaitForLineAsync("export ");
 
         // The node has 32 CPUs, and only the file's LimitRange makes a pod request 10.
         await Eventually.BecomesAsync(
-            () => RunAsync(3, "plan", "-f", "-"), plan => plan.Contains("3 pods would run on sim-00000"), Timeout);
+            () => RunAsync(3, "plan", "-f", "-"), plan => plan.Contains("3 pods would run on sim-00000"));
         Assert.Contains("4 pods would be pending", await RunAsync(4, "plan", "-f", "-"));
         Assert.DoesNotContain("team", await RunAsync(0, "get", "namespaces"));
 
         await RunAsync(4, "apply", "-f", "-");
         await Eventually.BecomesAsync(() => RunAsync(0, "explain-pending", "-A"),
-            text => text.Contains("Together they request cpu 40. 3 of 4 would fit now."), Timeout);
+            text => text.Contains("Together they request cpu 40. 3 of 4 would fit now."));
         Assert.StartsWith("No pod in namespace default is unscheduled.\n4 other pods are pending in team",
             await RunAsync(0, "explain-pending"));
 

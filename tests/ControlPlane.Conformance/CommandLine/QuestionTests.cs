@@ -79,7 +79,7 @@ public sealed class QuestionTests(DevServer server) : IClassFixture<DevServer>
         // The quotes keep the terminal's echo of this line from matching.
         terminal.WriteLine($"{line}; echo 'finished' with $?; exit");
         terminal.WriteLine(answer);
-        await terminal.WaitForExitAsync(TimeSpan.FromSeconds(60));
+        await terminal.WaitForExitAsync();
         return terminal.Output;
     }
 

@@ -11,7 +11,6 @@ namespace ControlPlane.Conformance.CommandLine;
 [Collection(nameof(HostPortTests))]
 public sealed class RootlessTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
     private static readonly string[] Dev = ["dev", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0"];
 
     private readonly Scratch _scratch = new();
@@ -44,7 +43,7 @@ public sealed class RootlessTests : IAsyncLifetime
         return ValueTask.CompletedTask;
     }
 
-    [SlowFact(budgetSeconds: 60)]
+    [SlowFact]
     public async Task The_quick_start_runs_and_reports_its_limitations_with_and_without_a_user_namespace()
     {
         var inside = await TryAsync(null, [_binary, .. Dev, "--demo", "--until-complete"]);
@@ -58,7 +57,7 @@ public sealed class RootlessTests : IAsyncLifetime
         Assert.Contains("Note: No images and no volumes", outside.Error);
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task A_Deployment_runs_its_image_with_volumes_and_a_host_process_gets_its_mounts()
     {
         Assert.SkipWhen(TestImage.FindBinary("nginx") is null, "nginx is not installed");
@@ -134,10 +133,10 @@ public sealed class RootlessTests : IAsyncLifetime
 
         await UntilAsync("Bound", "get", "pvc");
         await RunAsync(null, "delete", "deployment", "web");
-        await Eventually.BecomesAsync(() => RunAsync(null, "get", "pvc,pv", "-o", "name"), all => all == "", Timeout);
+        await Eventually.BecomesAsync(() => RunAsync(null, "get", "pvc,pv", "-o", "name"), all => all == "");
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task The_plugin_tutorial_serves_its_page()
     {
         Assert.SkipUnless(File.Exists("/usr/bin/python3"), "python3, which serves the site, is not installed");
@@ -146,7 +145,7 @@ public sealed class RootlessTests : IAsyncLifetime
         await using var plugin = Start("dotnet", "run", "website.cs", "-p:UseSharedCompilation=false");
         try
         {
-            await plugin.WaitForLineAsync("Website installed; watching", Timeout);
+            await plugin.WaitForLineAsync("Website installed; watching");
             await RunAsync("{apiVersion: example.dev/v1, kind: Website, metadata: {name: hello}, "
                 + $"spec: {{html: Hello, port: {_port}}} }}", "apply", "-f", "-");
             await UntilAsync("true", "get", "websites");
@@ -158,7 +157,7 @@ public sealed class RootlessTests : IAsyncLifetime
         }
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task Two_versions_of_a_directory_are_deployed_and_served_at_the_printed_URL()
     {
         BusyBoxImage.Build().Save(_scratch["base.tar"], "busybox");
@@ -176,16 +175,16 @@ public sealed class RootlessTests : IAsyncLifetime
         }
 
         dev.Interrupt();
-        Assert.Equal(0, await dev.WaitForExitAsync(Timeout));
+        Assert.Equal(0, await dev.WaitForExitAsync());
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public Task After_sudo_the_users_commands_and_own_cluster_work() => AlternateAsync(isRootFirst: true);
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public Task The_users_cluster_survives_a_run_with_sudo() => AlternateAsync(isRootFirst: false);
 
-    [SlowFact(budgetSeconds: 60)]
+    [SlowFact]
     public async Task Root_hands_nothing_over_through_a_link_of_the_user()
     {
         var guarded = Directory.CreateDirectory(_scratch["guarded"]).FullName;
@@ -193,8 +192,8 @@ public sealed class RootlessTests : IAsyncLifetime
         foreach (var flags in (string[][])[[], ["--data", ".controlplane/below"]])
         {
             await using var dev = StartWithSudo(flags);
-            await dev.WaitForLineAsync(".controlplane is a symbolic link", Timeout);
-            Assert.Equal(1, await dev.WaitForExitAsync(Timeout));
+            await dev.WaitForLineAsync(".controlplane is a symbolic link");
+            Assert.Equal(1, await dev.WaitForExitAsync());
         }
 
         Assert.Empty(Directory.GetFileSystemEntries(guarded));
@@ -210,11 +209,11 @@ public sealed class RootlessTests : IAsyncLifetime
         {
             if (isRoot) await TryAsync(null, "ln", "-sf", _scratch["guarded"], ".controlplane/kubeconfig");
             await using var dev = isRoot ? StartWithSudo() : Start([_binary, .. Dev]);
-            await dev.WaitForLineAsync("Ready: ", Timeout);
+            await dev.WaitForLineAsync("Ready: ");
             await RunAsync($"{{apiVersion: v1, kind: ConfigMap, metadata: {{name: run-{index} }} }}", "apply", "-");
             listed = await RunAsync(null, "get", "configmaps", "-o", "name");
             dev.Interrupt();
-            await dev.WaitForExitAsync(Timeout);
+            await dev.WaitForExitAsync();
         }
 
         Assert.EndsWith("configmap/run-0\nconfigmap/run-2\n", listed);
@@ -232,7 +231,7 @@ public sealed class RootlessTests : IAsyncLifetime
     private async Task<BinaryProcess> StartDevAsync(params string[] flags)
     {
         var dev = Start([_binary, .. Dev, .. flags]);
-        await dev.WaitForLineAsync("Ready: ", Timeout);
+        await dev.WaitForLineAsync("Ready: ");
         return dev;
     }
 
@@ -240,7 +239,7 @@ public sealed class RootlessTests : IAsyncLifetime
         BinaryProcess.Start("env", Home, Variables, [.. OrdinaryUser.Prefix, .. words]);
 
     private Task<Finished> TryAsync(string? input, params string[] words) =>
-        BinaryProcess.RunAsync("env", Home, Variables, [.. OrdinaryUser.Prefix, .. words], Timeout, input);
+        BinaryProcess.RunAsync("env", Home, Variables, [.. OrdinaryUser.Prefix, .. words], input);
 
     private async Task<string> RunAsync(string? input, params string[] arguments)
     {
@@ -252,9 +251,9 @@ public sealed class RootlessTests : IAsyncLifetime
     // Include the events in the output, so that a timeout shows them.
     private Task<string> UntilAsync(string text, params string[] arguments) => Eventually.BecomesAsync(
         async () => $"{await RunAsync(null, arguments)}\f{await RunAsync(null, "get", "events")}",
-        output => output.Split('\f')[0].Contains(text), TimeSpan.FromSeconds(60));
+        output => output.Split('\f')[0].Contains(text));
 
     private Task<string> UntilPageAsync(string text) => Eventually.BecomesAsync(
         async () => (await TryAsync(null, "curl", "-s", "--noproxy", "*", $"http://127.0.0.1:{_port}")).Output,
-        page => page.Contains(text), Timeout);
+        page => page.Contains(text));
 }

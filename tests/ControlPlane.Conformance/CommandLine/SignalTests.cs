@@ -4,7 +4,7 @@ namespace ControlPlane.Conformance.CommandLine;
 
 public sealed class SignalTests
 {
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task SIGQUIT_ends_a_server_that_has_every_listener()
     {
         using var scratch = new Scratch();
@@ -15,8 +15,8 @@ public sealed class SignalTests
             "--data", "s", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0",
             "--etcd-listen", "127.0.0.1:0", "--mesos-listen", "127.0.0.1:0",
         ]);
-        await server.WaitForLineAsync("Dashboard: ", TimeSpan.FromSeconds(90));
+        await server.WaitForLineAsync("Dashboard: ");
         server.Quit();
-        Assert.Equal(128 + 3, await server.WaitForExitAsync(TimeSpan.FromSeconds(20)));
+        Assert.Equal(128 + 3, await server.WaitForExitAsync());
     }
 }

@@ -6,9 +6,7 @@ namespace ControlPlane.Conformance.CommandLine;
 /// <summary>Follows manifests with <c>apply --wait</c>, <c>status</c> and <c>describe</c>.</summary>
 public sealed class StatusTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
-
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task A_Deployment_that_cannot_start_fails_with_its_cause_until_it_is_corrected()
     {
         const string Manifest = """
@@ -18,8 +16,7 @@ public sealed class StatusTests(DevServer server) : IClassFixture<DevServer>
             """;
         const string Cause = "deployment/big cannot be scheduled.*\n.*Insufficient cpu";
         await RunAsync(0, Manifest, "apply", "-");
-        await Eventually.BecomesAsync(
-            () => RunAsync(0, null, "status"), status => Regex.IsMatch(status.Output, Cause), Timeout);
+        await Eventually.BecomesAsync(() => RunAsync(0, null, "status"), status => Regex.IsMatch(status.Output, Cause));
 
         Assert.Matches(Cause, (await RunAsync(1, Manifest, "apply", "-", "--wait", "--timeout", "1s")).Error);
         Assert.Matches($"Problems:\n.*{Cause}", (await RunAsync(0, null, "describe", "deploy/big")).Output);
@@ -29,7 +26,7 @@ public sealed class StatusTests(DevServer server) : IClassFixture<DevServer>
         Assert.EndsWith("deployment.apps/big is ready\n", corrected.Output);
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task The_end_of_a_Job_is_seen_although_it_is_deleted_at_once()
     {
         const string Manifest = """
@@ -42,7 +39,7 @@ public sealed class StatusTests(DevServer server) : IClassFixture<DevServer>
         Assert.Contains("job.batch/is-false has failed: Job has reached the specified backoff limit", failed.Error);
     }
 
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task All_examples_change_no_default_and_can_be_deleted()
     {
         var examples = Path.Combine(Repository.Root, "manifests", "examples");
@@ -60,7 +57,7 @@ public sealed class StatusTests(DevServer server) : IClassFixture<DevServer>
     private async Task<Finished> RunAsync(int exitCode, string? input, params string[] arguments)
     {
         var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, server.Scratch.DirectoryPath, null,
-            [.. arguments, "--kubeconfig", server.KubeConfig], Timeout, input);
+            [.. arguments, "--kubeconfig", server.KubeConfig], input);
         Assert.True(result.ExitCode == exitCode, $"{result}");
         return result;
     }

@@ -6,7 +6,7 @@ namespace ControlPlane.Conformance.CommandLine;
 /// <summary>Runs the first command of the README without root, in a pipe and outside the checkout.</summary>
 public sealed class TourTests
 {
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task The_tour_shows_each_step_and_leaves_nothing_behind()
     {
         using var scratch = new Scratch();
@@ -16,7 +16,7 @@ public sealed class TourTests
         string[] words =
             [$"HOME={home}", $"TMPDIR={home}", .. OrdinaryUser.Prefix, binary, .. command.Groups[1].Value.Split(' ')];
 
-        var tour = await BinaryProcess.RunAsync("env", home, null, words, TimeSpan.FromMinutes(5));
+        var tour = await BinaryProcess.RunAsync("env", home, null, words);
 
         var logs = Directory.GetDirectories(home, "controlplane-tour-*")
             .Select(directory => File.ReadAllText($"{directory}/cluster.log")).ToList();
@@ -32,7 +32,7 @@ public sealed class TourTests
 
         // Servers inherit the variable, and the shims of pods have the directory in their arguments.
         var left = await BinaryProcess.RunAsync("sh", "/", null,
-            ["-c", "grep -lsaf - /proc/[0-9]*/environ /proc/[0-9]*/cmdline"], TimeSpan.FromMinutes(1), home);
+            ["-c", "grep -lsaf - /proc/[0-9]*/environ /proc/[0-9]*/cmdline"], home);
         Assert.Equal("", left.Output);
     }
 }

@@ -27,7 +27,7 @@ public sealed class DashboardPageTests(DevServer server) : IClassFixture<DevServ
         ("/queues", ["find #frameworks a[href='/o/controlplane.dev/frameworks/shop/render']", "see Insufficient cpu"]),
     ];
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task Every_page_shows_its_facts_as_text_fits_a_phone_and_passes_axe_for_both_kinds_of_user()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);

@@ -16,8 +16,6 @@ public sealed class DashboardPoolTests : IDisposable
             containers: [{name: c, image: i, command: [sh, -c, 'echo hello; exec sleep 1000']}]}}}}
         """;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
-
     private static readonly Dictionary<string, (string User, string Spec, int Entitled)> Teams = new()
     {
         ["vision"] = ("vera", "weight: 2", 24),
@@ -32,7 +30,7 @@ public sealed class DashboardPoolTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task Ten_tabs_stay_live_and_the_pages_count_what_the_pods_hold()
     {
         await using var browser = ToolBrowser.Start(_scratch);
@@ -41,7 +39,7 @@ public sealed class DashboardPoolTests : IDisposable
         await browser.DoAsync($"open {await RunAsync(null, "dashboard")}", $"find {Live}", $"open {TalkPage}",
             "not-loaded /hubs/page?id=", "tabs 4", "tabs 7", "tabs 10", "find-in-all #lines:has-text('hello')");
         first.KillHard();
-        await first.WaitForExitAsync(Timeout);
+        await first.WaitForExitAsync();
         await browser.DoAsync("find-in-all #state:has-text('connection lost')");
         await using var second = await StartServerAsync();
         await browser.DoAsync([$"find-in-all {Live}", .. Scale(2), "find-in-all .title:has-text('2 of 2 ready')",
@@ -199,13 +197,13 @@ public sealed class DashboardPoolTests : IDisposable
 
     private async Task WaitForStatusAsync(string queue, string wanted, params string[] path) =>
         await Eventually.BecomesAsync(
-            () => GetAsync("queue", queue), found => found.Object("status").Text(path) == wanted, Timeout);
+            () => GetAsync("queue", queue), found => found.Object("status").Text(path) == wanted);
 
     private async Task<BinaryProcess> StartServerAsync()
     {
         var server = BinaryProcess.Start(_scratch.DirectoryPath, ["dev", "--data", _scratch["data"], "--kubeconfig",
             KubeConfig, "--listen", $"127.0.0.1:{_ports[0]}", "--dashboard-listen", $"127.0.0.1:{_ports[1]}"]);
-        await server.WaitForLineAsync("Dashboard: ", Timeout);
+        await server.WaitForLineAsync("Dashboard: ");
         return server;
     }
 

@@ -77,7 +77,7 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         "no database", "Readiness probe of container c failed: cold", "exceeded quota: small", "requests 4k",
     ];
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task The_overview_shows_problems_with_their_causes_and_is_keyboard_accessible()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
@@ -126,7 +126,7 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
             kubectl.OkAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "examples", $"{name}.yaml"));
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_page_survives_a_server_restart_and_then_reports_an_OOM_kill()
     {
         if (ImageSupport.Missing() is { } missing) Assert.Skip(missing);
@@ -144,10 +144,10 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         await browser.DoAsync("see No problems");
 
         first.KillHard();
-        await first.WaitForExitAsync(TimeSpan.FromSeconds(60));
+        await first.WaitForExitAsync();
         await browser.DoAsync("see connection lost", "see No problems");
         await using var second = BinaryProcess.Start(scratch.DirectoryPath, dev);
-        await second.WaitForLineAsync("Dashboard: ", TimeSpan.FromSeconds(60));
+        await second.WaitForLineAsync("Dashboard: ");
         await browser.DoAsync("find #state:text-is('live')");
 
         await kubectl.OkWithInputAsync($$"""

@@ -97,7 +97,7 @@ public sealed class DashboardToolTests(DevServer server) : IClassFixture<DevServ
 
         """;
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Problems_logs_the_terminal_and_apply_work_for_an_administrator_and_a_viewer()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "a pod mounts a volume, which needs root");

@@ -5,9 +5,7 @@ namespace ControlPlane.Conformance.Dashboards;
 /// <summary>Tests <c>controlplane dashboard token</c> and the sample dashboards against three real servers.</summary>
 public sealed class OwnDashboardTests
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
-
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Both_samples_resume_after_a_leader_change_and_stop_when_their_token_is_revoked()
     {
         using var scratch = new Scratch();
@@ -19,14 +17,13 @@ public sealed class OwnDashboardTests
         var packages = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_PACKAGES");
         string[] source = packages is null ? [] : [$"-p:RestoreSources={packages}", "-p:NuGetAudit=false"];
         var build = await BinaryProcess.RunAsync("dotnet", scratch.DirectoryPath, null,
-            ["build", "watch-pods.cs", "-o", "client", "--disable-build-servers", .. source],
-            TimeSpan.FromMinutes(3));
+            ["build", "watch-pods.cs", "-o", "client", "--disable-build-servers", .. source]);
         Assert.True(build.ExitCode == 0, build.ToString());
 
         var port = Scratch.FreePorts(1)[0];
         var origin = $"http://127.0.0.1:{port}";
         await using var group = await ServerGroup.StartAsync(scratch, 3, false, "--allowed-origins", origin);
-        var leader = await group.LeaderAsync(Timeout);
+        var leader = await group.LeaderAsync();
         var survivor = (leader + 1) % 3;
         var servers = string.Join(',', Enumerable.Range(leader, 3).Select(index => group.Url(index % 3)));
         var everywhere = await RunAsync(null, "dashboard", "token");
@@ -41,24 +38,24 @@ public sealed class OwnDashboardTests
         await browser.DoAsync($"serve {samples}/dashboard-web | {port}", $"open {origin}",
             $"fill [name=servers] | {servers}", $"fill [name=token] | {local}", "fill [name=namespace] | default",
             "click button", $"see Watching {group.Url(leader)}", Rows("a", "b"));
-        await console.WaitForLineAsync("(total 2)", Timeout);
+        await console.WaitForLineAsync("(total 2)");
 
         // The console client is paused, so these changes certainly happen while it has no connection.
         console.Pause();
         await group.KillAsync(leader);
-        await group.LeaderAsync(Timeout);
+        await group.LeaderAsync();
         await CreateAsync("c", "d");
         await RunAsync(null, "delete", "pod", "a");
         console.Resume();
         await browser.DoAsync("see Resumed on", Rows("b", "c", "d"), "audit sample");
-        await console.WaitForLineAsync("DELETED default/a Pending (total 3)", Timeout);
+        await console.WaitForLineAsync("DELETED default/a Pending (total 3)");
 
         // Each pod is added once. A snapshot is in revision order, and the scheduler updates pods concurrently.
         Assert.Equal(["default/a", "default/b", "default/c", "default/d"], console.Output.Split('\n')
             .Where(line => line.StartsWith("ADDED ")).Select(line => line.Split(' ')[1]).Order());
 
         await RunAsync(null, "dashboard", "token", "--revoke");
-        Assert.Equal(1, await console.WaitForExitAsync(Timeout));
+        Assert.Equal(1, await console.WaitForExitAsync());
         await RunAsync(null, "dashboard", "token", "board", "-n", "default", "--revoke");
         await browser.DoAsync("see Access denied");
         Assert.DoesNotContain("dashboard-token", await RunAsync(null, "get", "clusterrolebindings,rolebindings", "-A"));

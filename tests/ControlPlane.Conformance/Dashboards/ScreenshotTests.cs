@@ -80,7 +80,7 @@ public sealed class ScreenshotTests(ITestOutputHelper output) : IAsyncDisposable
         var first = DateTime.UtcNow.Minute;
         await Eventually.BecomesAsync(
             () => Task.WhenAll(Enumerable.Range(0, visitorCount).Select(_ => _shop.VisitAsync("/"))),
-            _ => DateTime.UtcNow.Minute != first, DevShop.Timeout);
+            _ => DateTime.UtcNow.Minute != first);
     }
 
     // The large pods go to simulated nodes.

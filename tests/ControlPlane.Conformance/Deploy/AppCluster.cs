@@ -7,8 +7,6 @@ namespace ControlPlane.Conformance.Deploy;
 /// <summary>A cluster, and a directory <c>shop</c> that is deployed to it at <c>shop.test</c>.</summary>
 internal sealed class AppCluster(ITestOutputHelper output) : IAsyncDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(10);
-
     private readonly MachinePool _pool = new() { NodeGracePeriod = "300s" };
 
     public Scratch Scratch => _pool.Scratch;
@@ -44,7 +42,7 @@ internal sealed class AppCluster(ITestOutputHelper output) : IAsyncDisposable
     }
 
     public Task<string> DeployAsync(params string[] flags) =>
-        RunAsync(0, ["deploy", "shop", "--host", "shop.test", "--timeout", "9m", .. flags]);
+        RunAsync(0, ["deploy", "shop", "--host", "shop.test", TestTimeout.Flag, .. flags]);
 
     /// <summary>Runs <c>controlplane</c>, and returns both of its outputs.</summary>
     public Task<string> RunAsync(int exitCode, params string[] arguments) =>
@@ -66,7 +64,7 @@ internal sealed class AppCluster(ITestOutputHelper output) : IAsyncDisposable
 
     private async Task<string> RunAsync(string program, string[] arguments, int exitCode)
     {
-        var result = await BinaryProcess.RunAsync(program, Scratch.DirectoryPath, Environment, arguments, Timeout);
+        var result = await BinaryProcess.RunAsync(program, Scratch.DirectoryPath, Environment, arguments);
         output.WriteLine($"{string.Join(' ', arguments)}: {result}");
         Assert.Equal(exitCode, result.ExitCode);
         return result.Output + result.Error;

@@ -26,7 +26,7 @@ public sealed class AppDashboardTests(ITestOutputHelper output) : IAsyncDisposab
 
     public ValueTask DisposeAsync() => _shop.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 480)]
+    [SlowFact]
     public async Task A_notification_leads_to_a_crash_from_before_the_last_release()
     {
         await using var inbox = await WebhookInbox.StartAsync(IPAddress.Loopback);
@@ -49,7 +49,7 @@ public sealed class AppDashboardTests(ITestOutputHelper output) : IAsyncDisposab
             "audit apps", "click #tabs a", "see Needs attention");
         var posted = new Regex(@"deployment/shop-web .* app logs .* or (http\S+)");
         await Eventually.UntilAsync(() => posted.IsMatch(inbox.Text) && inbox.Text.Contains("has a high error rate"),
-            () => inbox.Text, DevShop.Timeout);
+            () => inbox.Text);
         Assert.Matches(@"(?s)degraded.*web +1 +1 +1 .*has crashed", await _shop.RunAsync("app status -a shop"));
 
         // Neither the pod that crashed nor the proxy that counted the errors is left.
@@ -71,7 +71,7 @@ public sealed class AppDashboardTests(ITestOutputHelper output) : IAsyncDisposab
         {
             var visits = Enumerable.Range(0, FailureCount).Select(_ => _shop.VisitAsync("/cart?token=hunter2"));
             return failed += (await Task.WhenAll(visits)).Count(status => status >= 500);
-        }, count => count >= FailureCount, DevShop.Timeout);
+        }, count => count >= FailureCount);
     }
 
     private async Task ReplaceProxyAsync(string administrator)
@@ -80,7 +80,7 @@ public sealed class AppDashboardTests(ITestOutputHelper output) : IAsyncDisposab
         var old = (await kubectl.OkAsync("get", "pods", "-n", "kube-system", "-o", "name")).Trim();
         await kubectl.OkAsync("rollout", "restart", "-n", "kube-system", "daemonset/controlplane-ingress");
         await Eventually.BecomesAsync(() => kubectl.OkAsync("get", "pods", "-n", "kube-system", "-o", "name"),
-            pods => !pods.Contains(old), DevShop.Timeout);
+            pods => !pods.Contains(old));
     }
 
     private static Task InvestigateAsync(Browser browser, string link) => browser.DoAsync(
@@ -110,7 +110,7 @@ public sealed class AppDashboardTests(ITestOutputHelper output) : IAsyncDisposab
         {
             await _shop.VisitAsync("/index.html?token=hunter2");
             return await _shop.RunAsync("app logs -a shop --grep index.html");
-        }, log => log.Contains("/index.html status=200"), DevShop.Timeout);
+        }, log => log.Contains("/index.html status=200"));
         await browser.DoAsync("open /apps/default/shop", "match [data-chart=Memory] b | [1-9]",
             "find [data-chart='Memory of web'] canvas");
     }

@@ -24,15 +24,13 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         }, request.method == 'POST' ? 10000 : 0)).listen(process.env.PORT);
         """;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
-
     private readonly MachinePool _pool = new() { NodeGracePeriod = "120s" };
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     public ValueTask DisposeAsync() => _pool.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Releases_cut_no_request_and_a_fatal_one_leaves_a_replica()
     {
         await DeployAsync("{}");
@@ -43,14 +41,13 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         {
             if (posts.Count <= clock.Elapsed.TotalSeconds) posts.Add(VisitAsync("/", method: "POST"));
             return Task.FromResult(releases.IsCompleted);
-        }, isDone => isDone, Timeout);
+        }, isDone => isDone);
         await releases;
         await RunAsync("app scale -a shop web=3");
         var cutCount = (await Task.WhenAll(posts)).Count(response => response != "200 page");
 
         HashSet<string> replicas = [];
-        await Eventually.BecomesAsync(
-            async () => replicas.Add(await VisitAsync("/id")), _ => replicas.Count == 3, Timeout);
+        await Eventually.BecomesAsync(async () => replicas.Add(await VisitAsync("/id")), _ => replicas.Count == 3);
         Assert.StartsWith("502", await VisitAsync("/fatal"));
         var hasSurvivor = false;
         for (var i = 0; i < 6; i++) hasSurvivor |= replicas.Contains(await VisitAsync("/id"));
@@ -62,7 +59,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         }
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Rules_protect_an_app_through_its_releases()
     {
         var admin = await DeployAsync("{drain: 1s}");
@@ -93,7 +90,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         await using var ca = await Pebble.StartAsync(_pool.Scratch, balancer.Http);
         using var cluster = new JsonCluster(_pool.KubeConfig);
         await ca.ConfigureAsync(cluster);
-        await Eventually.BecomesAsync(() => ca.SerialAsync(proxy, "www.shop.test"), now => now is not null, Timeout);
+        await Eventually.BecomesAsync(() => ca.SerialAsync(proxy, "www.shop.test"), now => now is not null);
         Assert.StartsWith("403", await VisitAsync("/.well-known/acme-challenge/other", login));
 
         // A proxy of 0.4 has a Lease without the annotation.
@@ -139,7 +136,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         const string ForgedLine = $"PROXY TCP4 {Visitor} 127.0.0.1 1234 80\r\n";
         await RunAsync($"app allowlist set -a shop {Visitor}");
         await UntilAsync("403");
-        await Eventually.BecomesAsync(() => ca.SerialAsync(balancer.Https, "shop.test"), now => now != null, Timeout);
+        await Eventually.BecomesAsync(() => ca.SerialAsync(balancer.Https, "shop.test"), now => now != null);
         foreach (var isTls in (bool[])[false, true])
         {
             var front = isTls ? balancer.Https : balancer.Http;
@@ -191,7 +188,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
             mkdir -p shop node/bin; ln -s $node node/bin/node
             builtins=$(ls -d /usr/share/nodejs/acorn* /usr/share/nodejs/cjs-module-lexer /usr/share/nodejs/undici || :)
             tar chf layer.tar $(ldd $node | grep -o '/[^ ]*') -C node bin/node; tar rf layer.tar $builtins
-            """], Timeout);
+            """]);
         Assert.SkipWhen(packed.ExitCode == 9, "node is not installed");
         Assert.True(packed.ExitCode == 0, $"{packed}");
         var shell = TestImage.Layer(TestImage.Link(TarEntryType.SymbolicLink, "bin/sh", TestImage.FindBinary("dash")!));
@@ -212,7 +209,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
 
     private Task<string> UntilAsync(string start, string? login = null, string host = "shop.test") =>
         Eventually.BecomesAsync(
-            () => VisitAsync("/", login, host), now => now.StartsWith(start, StringComparison.Ordinal), Timeout);
+            () => VisitAsync("/", login, host), now => now.StartsWith(start, StringComparison.Ordinal));
 
     /// <summary>Returns the status, and the location or else the body.</summary>
     private async Task<string> VisitAsync(
@@ -233,7 +230,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
     private async Task<string> RunAsync(string command, int exitCode = 0, string kubeconfig = "dana.kubeconfig")
     {
         var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _pool.Scratch.DirectoryPath,
-            new Dictionary<string, string> { ["KUBECONFIG"] = kubeconfig }, command.Split(' '), Timeout);
+            new Dictionary<string, string> { ["KUBECONFIG"] = kubeconfig }, command.Split(' '));
         output.WriteLine($"{command}: {result}");
         Assert.Equal(exitCode, result.ExitCode);
         return result.Output + result.Error;

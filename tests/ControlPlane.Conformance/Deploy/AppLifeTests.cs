@@ -15,15 +15,13 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private const string Serve = "web: busybox httpd -f -p $PORT";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(240);
-
     private readonly MachinePool _pool = new() { NodeGracePeriod = "120s" };
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     public ValueTask DisposeAsync() => _pool.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task No_request_fails_in_the_first_week_of_an_app()
     {
         var (node, cli) = await CopyNodeAsync();
@@ -65,7 +63,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         isTiming = false;
         await RunAsync("app config set -a shop COLOR=blue");
         Assert.Equal("hello 2 blue", await FetchAsync("shop.test", ca));
-        await logs.WaitForLineAsync("| drained 2", Timeout);
+        await logs.WaitForLineAsync("| drained 2");
 
         Assert.Contains("https://shop.test/", await RunAsync("app list"));
         var reachable = await ReachableAsync();
@@ -104,12 +102,12 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
             + await kubectl.OkAsync("get", "imagetag/shop.latest", "-o", "jsonpath={.spec.digest}");
 
         Task<string?> NewSerialAsync(string host, string? old) =>
-            Eventually.BecomesAsync(() => ca.SerialAsync(proxy, host), now => now is not null && now != old, Timeout);
+            Eventually.BecomesAsync(() => ca.SerialAsync(proxy, host), now => now is not null && now != old);
 
         async Task LoadAsync()
         {
             // Back-to-back TLS handshakes occupy a core, so there are pauses while the second deploy is timed.
-            await Eventually.BecomesAsync(RequestAsync, _ => !isTiming, Timeout);
+            await Eventually.BecomesAsync(RequestAsync, _ => !isTiming);
             while (!done.IsCancellationRequested) await RequestAsync();
         }
 
@@ -120,7 +118,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         }
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_broken_version_gets_no_request_and_no_process_runs_beside_its_successor()
     {
         var kubectl = await StartAsync(1);
@@ -143,7 +141,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("Added host www.shop.test", await RunAsync("app domains add -a shop www.shop.test"));
         Assert.Equal("shop.test\nwww.shop.test\n", await RunAsync("app domains list -a shop"));
         await Eventually.BecomesAsync(() => RunAsync("app status -a shop"),
-            status => Regex.IsMatch(status, @"\n[1-9]\d* in 5 min +0 +\d+ ms median"), Timeout);
+            status => Regex.IsMatch(status, @"\n[1-9]\d* in 5 min +0 +\d+ ms median"));
 
         // Like an embedded database, this version cannot start while another one has the volume.
         const string Locking = "web: mkdir /data/lock || exit 7; trap 'rm -r /data/lock; exit' TERM; "
@@ -179,12 +177,12 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
                 var pods = (await admin.FindAsync(Clocks)).Items("items");
                 var count = pods.Count(one => one.Text("status", "phase") == "Running");
                 return seen.Add($"{await PageAsync()}, {count} clocks");
-            }, _ => done.IsCancellationRequested, Timeout);
+            }, _ => done.IsCancellationRequested);
             return seen;
         }
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "registry")]
     public async Task Concurrent_and_killed_clients_leave_one_whole_release()
@@ -207,12 +205,12 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         var before = await SpecsAsync();
         Write("Procfile", "web: sleep 1000\nworker: sleep 999\nextra: sleep 999");
         await using var client = Start("deploy shop");
-        await client.WaitForLineAsync("web: rolling out", Timeout);
+        await client.WaitForLineAsync("web: rolling out");
         client.KillHard();
         Assert.NotEqual(before, await SpecsAsync());
         await RunAsync("app run -a shop -- mkdir /data/kept");
         Assert.Equal("kept\n", await RunAsync("app run -a shop -- busybox ls /data"));
-        await Eventually.BecomesAsync(SpecsAsync, now => now == before, Timeout);
+        await Eventually.BecomesAsync(SpecsAsync, now => now == before);
         Assert.Contains("Released v6", await RunAsync("app config unset -a shop A"));
 
         await kubectl.OkAsync("set", "selector", "service/shop", "app=other");
@@ -250,7 +248,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
             case $npm in /usr/share/nodejs/*) modules=/usr/share/nodejs; esac
             mkdir -p node/bin; ln -s $node node/bin/node
             tar chf layer.tar $(ldd $node | grep -o '/[^ ]*') -C node bin/node; tar rf layer.tar $modules
-            """], Timeout);
+            """]);
         Assert.SkipWhen(result.ExitCode == 9, "node or npm is not installed");
         Assert.True(result.ExitCode == 0, $"{result}");
         return (await File.ReadAllBytesAsync(_pool.Scratch["layer.tar"], Stop), result.Output.Trim());
@@ -272,7 +270,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
     private async Task<string> RunAsync(string command, int exitCode = 0, string kubeconfig = "staging.kubeconfig")
     {
         var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _pool.Scratch.DirectoryPath,
-            new Dictionary<string, string> { ["KUBECONFIG"] = kubeconfig }, command.Split(' '), Timeout);
+            new Dictionary<string, string> { ["KUBECONFIG"] = kubeconfig }, command.Split(' '));
         output.WriteLine($"{command}: {result}");
         Assert.Equal(exitCode, result.ExitCode);
         return result.Output + result.Error;

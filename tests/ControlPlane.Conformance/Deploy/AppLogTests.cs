@@ -20,13 +20,11 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
         done
         """;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
     private readonly MachinePool _pool = new() { NodeGracePeriod = "300s" };
 
     public ValueTask DisposeAsync() => _pool.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     public async Task The_log_has_builds_migrations_releases_and_exits_of_pods_that_are_gone()
     {
         var kubectl = await StartAsync(1);
@@ -55,10 +53,10 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.DoesNotContain("('Aborted')", _pool.Output);
 
         await using var interrupted = Start("app config set -a shop STEP=1000");
-        await interrupted.WaitForLineAsync("release: running", Timeout);
+        await interrupted.WaitForLineAsync("release: running");
         interrupted.Interrupt();
-        await interrupted.WaitForLineAsync("The migration goes on in job/shop-release", Timeout);
-        await interrupted.WaitForExitAsync(Timeout);
+        await interrupted.WaitForLineAsync("The migration goes on in job/shop-release");
+        await interrupted.WaitForExitAsync();
 
         var log = await UntilLoggedAsync("ran out of memory (OOMKilled, limit 32Mi) and exited with code 137");
         Assert.Matches(@"(?s)shop-build-\w+ \| compiling.*\| migrating\n.*line 1\n.*deploy \* Released v1 by dana: "
@@ -73,7 +71,7 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("worker", await RunAsync("app logs -a shop wroker", 1));
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "logs")]
     public async Task Lines_appear_once_and_in_order_through_releases_crashes_and_reboots()
@@ -103,7 +101,7 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
         // Twelve pods, three restarts after a crash, and one after the reboot.
         Assert.InRange(CountWholeRuns(log), 16, 20);
         Assert.InRange(CountWholeRuns(partial), 6, CountWholeRuns(log) - 3);
-        await follower.WaitForLineAsync("was lost without an exit code", Timeout);
+        await follower.WaitForLineAsync("was lost without an exit code");
         Assert.InRange(CountWholeRuns(follower.Output), 12, 20);
         var times = Regex.Matches(await RunAsync("app logs -a shop --since 1h --timestamps"), @"[|*] (\S+Z) ")
             .Select(match => match.Groups[1].Value).ToList();
@@ -120,11 +118,11 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
         await _pool.BootAsync(2, "usual");
         var response = await Eventually.BecomesAsync(
             () => admin.OkAsync("get", "--raw", "/controlplane/v1/log-history?namespace=team"),
-            lines => !lines.Contains("MissingNode"), Timeout);
+            lines => !lines.Contains("MissingNode"));
         Assert.DoesNotContain("shop", response);
         await Eventually.UntilAsync(
             () => !"123".Any(number => Directory.Exists(_pool.Scratch[$"machine-{number}/history/team"])),
-            () => "the logs are erased", Timeout);
+            () => "the logs are erased");
     }
 
     private static int CountWholeRuns(string log)
@@ -141,7 +139,7 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     private Task<string> UntilLoggedAsync(string text, int times = 1) => Eventually.BecomesAsync(
-        () => RunAsync("app logs -a shop --since 1h"), log => Regex.Count(log, Regex.Escape(text)) >= times, Timeout);
+        () => RunAsync("app logs -a shop --since 1h"), log => Regex.Count(log, Regex.Escape(text)) >= times);
 
     private async Task<Kubectl> StartAsync(int nodes)
     {
@@ -167,7 +165,7 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
     {
         string[] arguments = [.. command.Split(' ').Select(word => word.Replace('~', ' '))];
         var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _pool.Scratch.DirectoryPath,
-            new Dictionary<string, string> { ["KUBECONFIG"] = "dana" }, arguments, Timeout);
+            new Dictionary<string, string> { ["KUBECONFIG"] = "dana" }, arguments);
         output.WriteLine($"{command}: {Regex.Replace($"{result}", @"(?m)^.* line \d+\n", "")}");
         Assert.Equal(exitCode, result.ExitCode);
         return result.Output + result.Error;

@@ -18,7 +18,7 @@ public sealed partial class DatabaseTests
     private int _postgres;
     private string _size = "1Gi";
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task No_ordinary_action_loses_an_acknowledged_row()
@@ -74,7 +74,8 @@ public sealed partial class DatabaseTests
         var log = await PrintsAsync("kubectl logs shop-postgres-1", "another pod has this volume|LOG: ");
         Assert.DoesNotContain("LOG: ", log);
         await WaitForWritesAsync(count: 20);
-        await RunAsync("kubectl scale sts shop-postgres --replicas 1; kubectl wait --for delete pod/shop-postgres-1");
+        await RunAsync("kubectl scale sts shop-postgres --replicas 1; "
+            + $"kubectl wait --for delete pod/shop-postgres-1 {TestTimeout.Flag}");
     }
 
     private Task DeletePodAsync() => RunAsync($"kubectl delete {DatabasePod} --force --grace-period 0");
@@ -100,7 +101,7 @@ public sealed partial class DatabaseTests
     private async Task KillDeployAsync()
     {
         WriteApp(Settings(", memory: 1Ti"));
-        await RunAsync($"controlplane deploy & kubectl wait --for delete {DatabasePod} --timeout 2m; kill -9 $!");
+        await RunAsync($"controlplane deploy & kubectl wait --for delete {DatabasePod} {TestTimeout.Flag}; kill -9 $!");
     }
 
     private async Task FailImportAsync()
@@ -118,7 +119,8 @@ public sealed partial class DatabaseTests
         await _pool.OnAsync(node, "mount -o remount,size=$(($(df -k --output=used volumes | tail -1) + 900))k volumes");
         Assert.Contains("raise databases.postgres.size", await RunAsync("controlplane app db backup postgres", 1));
         await _pool.OnAsync(node, "cat /dev/zero >volumes/.filler");
-        await RunAsync($"kubectl scale sts shop-postgres --replicas 0; kubectl wait --for delete {DatabasePod}");
+        await RunAsync("kubectl scale sts shop-postgres --replicas 0; "
+            + $"kubectl wait --for delete {DatabasePod} {TestTimeout.Flag}");
         await _pool.OnAsync(node, "cat /dev/zero >>volumes/.filler");
         await RunAsync("kubectl scale sts shop-postgres --replicas 1");
         await PrintsAsync("controlplane app logs postgres", "No space left");
@@ -189,6 +191,6 @@ public sealed partial class DatabaseTests
     private Task WaitForWritesAsync(int count = 3)
     {
         var wanted = Acknowledged().Length + count;
-        return Eventually.BecomesAsync(() => Task.FromResult(Acknowledged().Length), now => now >= wanted, Timeout);
+        return Eventually.BecomesAsync(() => Task.FromResult(Acknowledged().Length), now => now >= wanted);
     }
 }

@@ -10,7 +10,7 @@ public sealed partial class DatabaseTests
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task A_Django_app_goes_from_git_push_to_production_and_gets_a_dropped_table_back()
     {
         var project = _pool.Scratch["checkout"];
@@ -32,11 +32,14 @@ public sealed partial class DatabaseTests
 
         // The worker takes a name from Redis, and stores it in PostgreSQL.
         await RedisAsync("rpush signups ada");
-        await Eventually.BecomesAsync(() => FetchAsync("shop.test", ca), page => page == "users: ada", Timeout);
+        await Eventually.BecomesAsync(() => FetchAsync("shop.test", ca), page => page == "users: ada");
 
         using var done = new CancellationTokenSource();
         var requests = 0;
-        var load = Eventually.BecomesAsync(RequestAsync, _ => done.IsCancellationRequested, 2 * Timeout);
+
+        // The load lasts for several deploys.
+        TestTimeout.RaiseTo(TimeSpan.FromMinutes(10));
+        var load = Eventually.BecomesAsync(RequestAsync, _ => done.IsCancellationRequested);
         var wsgi = File.ReadAllText(Path.Combine(project, "shop/wsgi.py"));
         Write("shop/wsgi.py", "import time\ntime.sleep(3)\nraise RuntimeError('no license')");
         Assert.Matches("(?s)no license.*Rolled back.*rejected", await PushAsync(exitCode: 1));
@@ -48,7 +51,7 @@ public sealed partial class DatabaseTests
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.Scratch["staging.kubeconfig"], _pool.Scratch);
         await kubectl.OkAsync("create", "job", "tonight", "--from", "cronjob/shop-nightly");
         await Eventually.BecomesAsync(() => kubectl.OkAsync("get", "job/tonight", "-o", "jsonpath={.status.succeeded}"),
-            succeeded => succeeded == "1", Timeout);
+            succeeded => succeeded == "1");
         Assert.Contains("| users: ada", await RunAsync("cd shop; controlplane app logs nightly"));
         Assert.Contains("is suspended", await RunAsync("controlplane app scale nightly=0"));
         Assert.Matches(@"nightly +suspended +\d", await RunAsync("controlplane app status"));
@@ -63,13 +66,13 @@ public sealed partial class DatabaseTests
         await WaitForCertificateAsync("live.test", ca);
         Assert.Equal("users: ", await FetchAsync("live.test", ca));
         await RunAsync($"controlplane app db shell redis {Production} -- rpush signups grace");
-        await Eventually.BecomesAsync(() => FetchAsync("live.test", ca), page => page == "users: grace", Timeout);
+        await Eventually.BecomesAsync(() => FetchAsync("live.test", ca), page => page == "users: grace");
 
         await RunAsync($"controlplane app db backup postgres {Production}");
         await SqlAsync("drop table auth_user cascade", Production);
         Assert.Equal("500", await FetchAsync("live.test", ca));
         Assert.Contains("To return to it", await RunAsync($"controlplane app db restore postgres {Production}"));
-        await Eventually.BecomesAsync(() => FetchAsync("live.test", ca), page => page == "users: grace", Timeout);
+        await Eventually.BecomesAsync(() => FetchAsync("live.test", ca), page => page == "users: grace");
         Assert.Equal("users: ada", await FetchAsync("shop.test", ca));
 
         async Task<int> RequestAsync()
@@ -128,7 +131,7 @@ public sealed partial class DatabaseTests
     }
 
     private Task<string?> WaitForCertificateAsync(string host, Pebble ca) => Eventually.BecomesAsync(
-        () => ca.SerialAsync(new(IPAddress.Parse(_pool.AddressOf(1)), 443), host), serial => serial != null, Timeout);
+        () => ca.SerialAsync(new(IPAddress.Parse(_pool.AddressOf(1)), 443), host), serial => serial != null);
 
     // Returns the page, or the status code of an error.
     private async Task<string> FetchAsync(string host, Pebble ca)

@@ -1,3 +1,5 @@
+using ControlPlane.Harness;
+
 namespace ControlPlane.Conformance.Deploy;
 
 public sealed partial class DatabaseTests
@@ -32,7 +34,7 @@ public sealed partial class DatabaseTests
         alter default privileges grant select on tables to "Report ers";
         """;
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task An_import_is_faithful_and_can_be_undone()
     {
         var (postgres, _) = await StartAsync(machineCount: 1);
@@ -80,7 +82,7 @@ public sealed partial class DatabaseTests
         await ChangeTheSortOrderAsync(postgres);
     }
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task Redis_survives_a_second_pod_a_torn_log_its_memory_limit_and_a_file_that_it_cannot_load()
@@ -90,7 +92,8 @@ public sealed partial class DatabaseTests
         await RedisAsync("set k one");
         await RunAsync("controlplane app db export redis ../one.rdb; kubectl scale sts shop-redis --replicas 2");
         await PrintsAsync("kubectl logs shop-redis-1", "another pod has this volume");
-        await RunAsync("kubectl scale sts shop-redis --replicas 1; kubectl wait --for delete pod/shop-redis-1");
+        await RunAsync("kubectl scale sts shop-redis --replicas 1; "
+            + $"kubectl wait --for delete pod/shop-redis-1 {TestTimeout.Flag}");
 
         foreach (var line in (string[])["set k two", "config set timeout 77", "config rewrite"]) await RedisAsync(line);
         await RunAsync("head -c 512 /dev/zero >>$(echo ../machine-?/volumes/*/redis/*/*.incr.aof)");
@@ -119,7 +122,7 @@ public sealed partial class DatabaseTests
         Assert.Equal("1", await RedisAsync("del queue"));
     }
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task A_database_of_0_4_takes_the_upgrade_and_its_client_works_with_a_new_one()

@@ -13,7 +13,7 @@ public sealed partial class DatabaseTests
         alter database app set search_path = public, pg_catalog
         """;
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task A_backup_restores_whole_on_an_image_that_sorts_differently_and_a_damaged_archive_is_named()
@@ -40,7 +40,7 @@ public sealed partial class DatabaseTests
         Assert.Contains("may lack the newest commits", await RunAsync("controlplane app destroy --confirm shop"));
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_reject_an_image_that_sorts_differently()
@@ -60,7 +60,7 @@ public sealed partial class DatabaseTests
         await CheckIndexesAsync();
     }
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_tolerate_blocked_sessions_and_a_former_primary_rejoins_without_its_WAL()
@@ -97,7 +97,7 @@ public sealed partial class DatabaseTests
         await EveryMemberHasAsync("1,2,3");
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task The_doctor_finds_the_hung_disk_of_a_single_instance()
@@ -123,7 +123,7 @@ public sealed partial class DatabaseTests
     }
 
     // A database runs the scripts of the client that last started it.
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task An_instance_of_0_5_works_before_and_after_its_restart()

@@ -7,7 +7,7 @@ public sealed partial class DatabaseTests
     private const string Counts = "select (select count(*) from orders), (select count(*) from users)";
     private const string Archive = "../backups/volumes/staging.*/_wal";
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task Deleted_orders_come_back_and_other_tables_keep_their_newer_rows()
     {
         await StartShopAsync(machineCount: 1);
@@ -16,7 +16,7 @@ public sealed partial class DatabaseTests
         await DropDestroyAndRecoverAsync();
     }
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task The_archive_outlasts_restores_an_outage_and_the_loss_of_the_host()
@@ -49,7 +49,7 @@ public sealed partial class DatabaseTests
         // Nothing flushes this row.
         var stored = await RunAsync($"sleep 1; date -u +%Y%m%dT%H%M%S; {Admin} -c 'insert into orders default values'");
         await Eventually.BecomesAsync(() => RunAsync($"sleep 5; ls {Archive} | grep age$ | tail -1"),
-            newest => string.CompareOrdinal(newest, stored) > 0, TimeSpan.FromMinutes(3));
+            newest => string.CompareOrdinal(newest, stored) > 0);
         var node = await NodeAsync();
         _pool.CutPower(node);
 
@@ -66,7 +66,7 @@ public sealed partial class DatabaseTests
         await CheckIndexesAsync();
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task A_destroy_archives_the_last_row_of_a_client_that_keeps_writing_or_warns()

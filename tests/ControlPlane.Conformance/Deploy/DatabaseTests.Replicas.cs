@@ -12,7 +12,7 @@ public sealed partial class DatabaseTests
     private const string Numbers = "select string_agg(n::text, $$,$$ order by n) from t";
     private const string Psql = "/usr/lib/postgresql/17/bin/psql -U controlplane -qAt";
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_are_added_and_removed_without_losing_a_row()
@@ -55,7 +55,7 @@ public sealed partial class DatabaseTests
         await NoMembersAsync("staging");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_go_back_to_a_time_before_two_failovers()
@@ -91,7 +91,7 @@ public sealed partial class DatabaseTests
         await EveryMemberHasAsync("1,2,3,4,5");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_serve_every_command_from_any_primary()
@@ -126,7 +126,7 @@ public sealed partial class DatabaseTests
         await EveryMemberHasAsync("1,2,3");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_of_a_deploy_a_promotion_and_a_manifest_leave_nothing_when_destroyed()
@@ -146,7 +146,7 @@ public sealed partial class DatabaseTests
         await NoMembersAsync("staging");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_that_are_behind_never_replace_newer_data()
@@ -203,7 +203,7 @@ public sealed partial class DatabaseTests
         Assert.Equal("1,2", await SqlAsync(Numbers));
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_finish_an_interrupted_conversion_and_restore()
@@ -257,7 +257,7 @@ public sealed partial class DatabaseTests
 
     private Task<string> NoMembersAsync(string team) => Eventually.BecomesAsync(
         () => RunAsync($"sleep 1; kubectl get -n {team} -o name pods,pvc,cm,sa,roles,rolebindings,pdb", isAdmin: true),
-        left => !Regex.IsMatch(left, @"postgres-[a-z]|17\."), Timeout);
+        left => !Regex.IsMatch(left, @"postgres-[a-z]|17\."));
 
     // For the guide: the proportional set size in KiB, by program.
     private Task<string> ReportMemoryAsync() => RunAsync("""

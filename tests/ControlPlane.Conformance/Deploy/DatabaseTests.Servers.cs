@@ -9,7 +9,7 @@ public sealed partial class DatabaseTests
     private const string Shop = "databaseserver/shop-postgres";
     private const string RestoreCommand = "controlplane app db restore postgres";
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task A_manifest_gives_any_workload_a_database_that_outlasts_its_object()
     {
         var (postgres, _) = await StartAsync(machineCount: 1);
@@ -24,8 +24,9 @@ public sealed partial class DatabaseTests
         var url = await RunAsync("controlplane app config get DATABASE_URL");
         Assert.Contains("orders-postgres stays",
             await RunAsync("controlplane app destroy -a orders --confirm orders", 1));
-        await RunAsync($"kubectl delete {Orders}; kubectl wait --for delete pod/orders-postgres-0 --timeout 3m");
-        await RunAsync($"kubectl apply -f ../orders.yaml; kubectl wait --for condition=Ready {Orders} --timeout 3m");
+        await RunAsync($"kubectl delete {Orders}; kubectl wait --for delete pod/orders-postgres-0 {TestTimeout.Flag}");
+        await RunAsync(
+            $"kubectl apply -f ../orders.yaml; kubectl wait --for condition=Ready {Orders} {TestTimeout.Flag}");
         var psql = $"kubectl exec deploy/writer -- /usr/lib/postgresql/{postgres}/bin/psql -Atc 'table t'";
         await PrintsAsync($"{psql} '{url}&connect_timeout=2'", "^42");
         Assert.Contains("password authentication failed", await RunAsync($"{psql} '{leaked}'", 2));
@@ -35,7 +36,7 @@ public sealed partial class DatabaseTests
         await RunAsync("kubectl exec deploy/shop-worker -- busybox nc -w 20 orders-postgres 5432 -e busybox true");
     }
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_of_a_manifest_serve_only_their_clients_take_changes_and_survive_their_host()
@@ -44,7 +45,8 @@ public sealed partial class DatabaseTests
         await SetUpBackupsAsync();
         await RunAsync("kubectl label node machine-2 controlplane.dev/ingress=true", isAdmin: true);
         Write("../orders.yaml", OrdersSite);
-        await RunAsync($"kubectl apply -f ../orders.yaml; kubectl wait --for condition=Ready {Orders} --timeout 230s");
+        await RunAsync(
+            $"kubectl apply -f ../orders.yaml; kubectl wait --for condition=Ready {Orders} {TestTimeout.Flag}");
         Assert.Equal("42", await PutAsync(42, machine: 1));
         await OnlyAListedChartReadsAsync("42");
         var read = await DeployReaderAsync();
@@ -57,7 +59,7 @@ public sealed partial class DatabaseTests
         Assert.Contains("password authentication failed", await RunAsync(read.Replace("$DATABASE_URL", leaked), 2));
 
         await RunAsync($"kubectl patch {Orders} --type merge -p 'spec: {{parameters: {{max_connections: \"50\"}}}}'");
-        await RunAsync($"kubectl wait --for condition=Ready {Orders} --timeout 230s");
+        await RunAsync($"kubectl wait --for condition=Ready {Orders} {TestTimeout.Flag}");
         await RunAsync("kubectl rollout status deploy/web");
         await PrintsAsync("sleep 1; kubectl get cm orders-postgres-sync -o jsonpath={..sync_standby}", "0,.*0");
         var node = await RunAsync($"{Primary} -o jsonpath={{..nodeName}}");
@@ -66,7 +68,7 @@ public sealed partial class DatabaseTests
         Assert.Equal("50", await SqlAsync("show max_connections", "-a orders"));
     }
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "replicas")]
     public async Task Replicas_of_0_5_are_adopted_and_every_killed_command_is_finished()
@@ -84,7 +86,7 @@ public sealed partial class DatabaseTests
         await AdoptUnderTrafficAsync($"controlplane deploy; {old} deploy");
 
         const string IsStopping = $"kubectl wait --for jsonpath={{.metadata.deletionTimestamp}} {DatabasePod}";
-        await InterruptAsync(RestoreCommand, "KILL", $"{IsStopping} --timeout 3m");
+        await InterruptAsync(RestoreCommand, "KILL", $"{IsStopping} {TestTimeout.Flag}");
         await EveryMemberHasAsync("1");
 
         // The first change scales it to 0, for too short a time to poll for.
@@ -112,7 +114,7 @@ public sealed partial class DatabaseTests
         await PrintsAsync("sleep 1; kubectl get databaseservers", "^No resources");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task A_database_takes_a_minor_and_a_major_release_returns_and_outlasts_its_app_for_other_clients()
@@ -183,7 +185,7 @@ public sealed partial class DatabaseTests
         await RunAsync($$$"""
             token=$(kubectl get {{{Shop}}} -o jsonpath={.status.requestToken})
             kubectl patch {{{Shop}}} --type merge -p "spec: {request: {token: $token, action: Rotate}}"
-            kubectl wait --for jsonpath={.status.lastOperation.request.token}=$token {{{Shop}}} --timeout 3m
+            kubectl wait --for jsonpath={.status.lastOperation.request.token}=$token {{{Shop}}} {{{TestTimeout.Flag}}}
             """);
         Assert.Contains(Warning, await RunAsync("controlplane app status"));
         Assert.DoesNotContain(Warning, await RunAsync("controlplane deploy; controlplane app status"));
@@ -224,7 +226,7 @@ public sealed partial class DatabaseTests
             """);
         await await Task.WhenAny(traffic, WaitForWritesAsync());
         var printed = await RunAsync(deploy);
-        await RunAsync($"kubectl wait --for condition=Ready {Shop}");
+        await RunAsync($"kubectl wait --for condition=Ready {Shop} {TestTimeout.Flag}");
         await await Task.WhenAny(traffic, WaitForWritesAsync());
         File.Delete(_pool.Scratch["write.sql"]);
         await traffic;

@@ -7,13 +7,11 @@ namespace ControlPlane.Conformance.Deploy;
 /// <summary>Runs as a user with <c>edit</c>, in namespaces with a quota and <c>restricted</c>.</summary>
 public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(240);
-
     private readonly MachinePool _pool = new() { NodeGracePeriod = "120s" };
 
     public ValueTask DisposeAsync() => _pool.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
     public async Task No_mistake_loses_the_data_of_a_database()
@@ -77,7 +75,7 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
         await RunAsync("controlplane app destroy --confirm shop");
         await Eventually.BecomesAsync(
             () => RunAsync("controlplane get statefulsets,pods,pvc,secrets,services,networkpolicies"),
-            left => !left.Contains("shop"), Timeout);
+            left => !left.Contains("shop"));
     }
 
     private async Task<(int Postgres, int Redis)> StartAsync(int machineCount = 2)
@@ -129,7 +127,7 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
         RunAsync(Assert.Single(Regex.Matches(printed, "To return to it, run: (.*)")).Groups[1].Value);
 
     private Task<string> PrintsAsync(string script, string pattern, bool isAdmin = false) => Eventually.BecomesAsync(
-        () => RunAsync($"({script}) || sleep 1", isAdmin: isAdmin), text => Regex.IsMatch(text, pattern), Timeout);
+        () => RunAsync($"({script}) || sleep 1", isAdmin: isAdmin), text => Regex.IsMatch(text, pattern));
 
     private Task<string> SetUpBackupsAsync() => RunAsync("mkdir ../backups; controlplane backup setup "
         + $"{_pool.Scratch["backups"]} --recipient $(controlplane backup keygen ../backup.key)", isAdmin: true);
@@ -150,7 +148,7 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
             ["PATH"] = $"{_pool.Scratch["bin"]}:{Environment.GetEnvironmentVariable("PATH")}",
         };
         var result = await BinaryProcess.RunAsync(
-            "sh", _pool.Scratch["checkout"], environment, ["-ec", $"exec </dev/null; {script}"], Timeout);
+            "sh", _pool.Scratch["checkout"], environment, ["-ec", $"exec </dev/null; {script}"]);
         output.WriteLine($"{DateTime.UtcNow:mm:ss} {script}: {result}");
         Assert.Equal(exitCode, result.ExitCode);
         return (result.Output + result.Error).Trim();

@@ -42,7 +42,7 @@ internal sealed record DebianImage(params string[] Packages)
         var packages = await WithDependenciesAsync(scratch);
         var path = scratch[$"{Guid.NewGuid():n}.tar"];
         var packed = await BinaryProcess.RunAsync("sh", scratch.DirectoryPath, null,
-            ["-ec", Pack, path, string.Join(' ', Trees), .. packages], TimeSpan.FromMinutes(5));
+            ["-ec", Pack, path, string.Join(' ', Trees), .. packages]);
         Assert.True(packed.ExitCode == 0, $"{packed}");
         var files = await File.ReadAllBytesAsync(path, TestContext.Current.CancellationToken);
         File.Delete(path);

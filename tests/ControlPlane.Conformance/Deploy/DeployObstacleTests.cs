@@ -6,7 +6,7 @@ public sealed class DeployObstacleTests(ITestOutputHelper output) : IAsyncDispos
 
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_build_needs_neither_the_registry_of_its_base_nor_the_node_of_its_cache()
     {
         _app.Registry.Add("library/busybox", BusyBoxImage.Build());
@@ -25,7 +25,7 @@ public sealed class DeployObstacleTests(ITestOutputHelper output) : IAsyncDispos
         Assert.Contains("429", await _app.RunAsync(1, "deploy", "shop", "--from", "busybox:other"));
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_one_off_line_an_old_failure_a_400_and_a_quota_are_each_explained()
     {
         _app.Registry.Add("library/busybox", BusyBoxImage.Build());

@@ -11,8 +11,6 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
     private const string Serve = "web: busybox httpd -f -p $PORT";
     private const string Crash = "echo no database; exit 3";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
-
     private readonly MachinePool _pool = new() { NodeGracePeriod = "40s" };
 
     public async ValueTask DisposeAsync()
@@ -21,7 +19,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
         await _pool.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task No_request_fails_across_good_and_broken_versions_and_the_loss_of_the_leader()
     {
         _pool.ServerCount = 3;
@@ -32,7 +30,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
         {
             BaseAddress = new($"http://{_pool.AddressOf(1)}"),
             DefaultRequestHeaders = { Host = "shop.example" },
-            Timeout = TimeSpan.FromSeconds(20),
+            Timeout = TestTimeout.Value,
         };
         Task<string> FetchAsync() => http.GetStringAsync("/", TestContext.Current.CancellationToken);
         Assert.Equal("1", await FetchAsync());
@@ -66,7 +64,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
         }
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task An_app_is_rolled_back_from_its_page_and_forward_again()
     {
         _pool.ServerFlags = " --dashboard-listen 127.0.0.1:0";
@@ -89,7 +87,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
 
             // The rollout ends when the old pod is deleted, and the proxy learns of that later. No request may fail.
             await Eventually.BecomesAsync(
-                () => http.GetStringAsync($"http://{_pool.AddressOf(1)}"), served => served == page, Timeout);
+                () => http.GetStringAsync($"http://{_pool.AddressOf(1)}"), served => served == page);
             Assert.EndsWith(await kubectl.OkAsync("get", "imagetag/shop.latest", "-o", "jsonpath={.spec.digest}"),
                 await kubectl.OkAsync("get", "deployment/shop-web", "-o", "jsonpath={..image}"));
         }
@@ -98,7 +96,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Matches("4 +Roll back to v2", (await RunAsync("app", "releases", "-a", "shop")).Output);
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "registry")]
     public async Task On_containerd_every_kind_of_failure_is_explained_and_keeps_the_running_version()
@@ -147,5 +145,5 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     private Task<Finished> RunAsync(params string[] command) => BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
-        _pool.Scratch.DirectoryPath, null, [.. command, "--kubeconfig", _pool.KubeConfig], Timeout);
+        _pool.Scratch.DirectoryPath, null, [.. command, "--kubeconfig", _pool.KubeConfig]);
 }

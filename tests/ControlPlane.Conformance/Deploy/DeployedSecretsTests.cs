@@ -8,7 +8,7 @@ public sealed class DeployedSecretsTests(ITestOutputHelper output) : IAsyncDispo
 
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Nothing_that_our_commands_write_as_a_secret_reaches_an_image()
     {
         var (postgres, redis) = DatabaseImages.AddTo(_app.Registry);

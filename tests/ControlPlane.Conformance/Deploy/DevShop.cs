@@ -7,8 +7,6 @@ namespace ControlPlane.Conformance.Deploy;
 /// <summary>A development cluster with backups and a PostgreSQL image, and the directory of an app.</summary>
 internal sealed class DevShop(ITestOutputHelper output) : IAsyncDisposable
 {
-    public static readonly TimeSpan Timeout = TimeSpan.FromSeconds(240);
-
     private readonly FakeRegistry _hub = new();
     private readonly Dictionary<string, string> _environment = [];
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
@@ -48,7 +46,7 @@ internal sealed class DevShop(ITestOutputHelper output) : IAsyncDisposable
             "dev", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0", "--runtime", "auto",
             "--registries", mirror, .. flags,
         ]);
-        await _server.WaitForLineAsync("Ready: ", Timeout);
+        await _server.WaitForLineAsync("Ready: ");
         KubeConfig = Scratch[".controlplane/kubeconfig"];
         _environment["CLI"] = BinaryProcess.BinaryPath;
         Directory.CreateDirectory(Scratch["backups"]);
@@ -71,7 +69,7 @@ internal sealed class DevShop(ITestOutputHelper output) : IAsyncDisposable
     public async Task<string> RunAsync(string arguments, int exitCode = 0)
     {
         var result = await BinaryProcess.RunAsync(
-            "sh", Scratch.DirectoryPath, _environment, ["-ec", $"$CLI {arguments}"], Timeout);
+            "sh", Scratch.DirectoryPath, _environment, ["-ec", $"$CLI {arguments}"]);
         output.WriteLine($"{DateTime.UtcNow:mm:ss} {arguments}: {result}");
         Assert.Equal(exitCode, result.ExitCode);
         return result.Output + result.Error;
@@ -92,7 +90,7 @@ internal sealed class DevShop(ITestOutputHelper output) : IAsyncDisposable
         if (_server is not null)
         {
             _server.Interrupt();
-            await _server.WaitForExitAsync(Timeout);
+            await _server.WaitForExitAsync();
             await _server.DisposeAsync();
         }
 

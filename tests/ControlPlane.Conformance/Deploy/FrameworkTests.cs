@@ -14,9 +14,12 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private readonly AppCluster _app = new(output);
 
+    // A deploy runs the framework's whole build.
+    static FrameworkTests() => TestTimeout.RaiseTo(TimeSpan.FromMinutes(10));
+
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task Django_serves_its_page_and_static_files_with_the_listed_packages()
     {
         await DjangoProject.GenerateAsync(_app.Directory);
@@ -30,7 +33,7 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Equal("1.0.0", await _app.FetchAsync("/"));
         Assert.Contains("body {", await _app.FetchAsync(DjangoProject.AdminStyle));
         await Eventually.BecomesAsync(() => _app.RunAsync(0, "app", "logs", "-a", "shop"),
-            log => log.Contains("unbuffered"), TimeSpan.FromSeconds(60));
+            log => log.Contains("unbuffered"));
 
         // setuptools rejects two top-level packages, and the build does not get the config that the settings read.
         File.Delete(_app.Scratch["shop/requirements.txt"]);
@@ -43,7 +46,7 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("body {", await _app.FetchAsync(DjangoProject.AdminStyle));
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task Rails_installs_its_gems_and_serves_its_page_and_precompiled_assets()
     {
         // The official image has these libraries from buildpack-deps, and no gems but Ruby's own.
@@ -81,7 +84,7 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Single(_app.Registry.Requests, path => path.Contains("/gems/railties-"));
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task An_ASP_NET_solution_serves_its_page_and_static_files()
     {
         var dotnet = new FileInfo("/usr/bin/dotnet").ResolveLinkTarget(returnFinalTarget: true);
@@ -115,7 +118,7 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         }
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task A_Go_module_is_started_by_default_and_by_its_name()
     {
         var image = new DebianImage("golang-go") { Variables = ["CGO_ENABLED=0", "GOPROXY=off"] };
@@ -141,7 +144,7 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         }
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task A_uv_project_gets_the_locked_wheel_of_its_private_index_and_no_other()
     {
         var uv = (await _app.ShellAsync("command -v uv || true")).Trim();

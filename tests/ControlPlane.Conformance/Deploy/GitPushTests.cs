@@ -5,8 +5,6 @@ namespace ControlPlane.Conformance.Deploy;
 
 public sealed class GitPushTests(ITestOutputHelper output) : IAsyncDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
-
     private readonly MachinePool _pool = new() { NodeGracePeriod = "40s" };
     private readonly Dictionary<string, string> _environment = new()
     {
@@ -23,7 +21,7 @@ public sealed class GitPushTests(ITestOutputHelper output) : IAsyncDisposable
         await _pool.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task CI_deploys_the_pushed_commit_with_a_credential_from_the_namespaces_admin()
     {
         await _pool.StartAsync("usual");
@@ -56,10 +54,10 @@ public sealed class GitPushTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("forbidden", await CliAsync(1, "get secrets -n default"));
         await CliAsync(0, $"delete serviceaccount shop-ci -n production --kubeconfig {_pool.KubeConfig}");
         await Eventually.BecomesAsync(
-            () => RunAsync(BinaryProcess.BinaryPath, "app list", "shop"), result => result.ExitCode == 1, Timeout);
+            () => RunAsync(BinaryProcess.BinaryPath, "app list", "shop"), result => result.ExitCode == 1);
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Of_two_racing_pushes_of_a_subdirectory_one_is_rejected_until_it_is_forced()
     {
         _pool.Registry.Add("library/busybox", BusyBoxImage.Build());
@@ -79,7 +77,7 @@ public sealed class GitPushTests(ITestOutputHelper output) : IAsyncDisposable
             "$0" app remote; git commit -q --allow-empty -m readme
             """;
         TextOf(0, await BinaryProcess.RunAsync(
-            "sh", _pool.Scratch.DirectoryPath, _environment, ["-ec", Script, BinaryProcess.BinaryPath], Timeout));
+            "sh", _pool.Scratch.DirectoryPath, _environment, ["-ec", Script, BinaryProcess.BinaryPath]));
 
         const string Push = "push --follow-tags controlplane HEAD:main";
         var results = await Task.WhenAll(RunAsync("git", Push, "shop"), RunAsync("git", Push, "other"));
@@ -133,7 +131,7 @@ public sealed class GitPushTests(ITestOutputHelper output) : IAsyncDisposable
         TextOf(exitCode, await RunAsync("git", words, directory));
 
     private Task<Finished> RunAsync(string program, string words, string directory) =>
-        BinaryProcess.RunAsync(program, _pool.Scratch[directory], _environment, words.Split(' '), Timeout);
+        BinaryProcess.RunAsync(program, _pool.Scratch[directory], _environment, words.Split(' '));
 
     private string TextOf(int exitCode, Finished result)
     {

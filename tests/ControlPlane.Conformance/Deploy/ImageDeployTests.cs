@@ -8,7 +8,7 @@ public sealed class ImageDeployTests(ITestOutputHelper output) : IAsyncDisposabl
 
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_static_site_a_prebuilt_image_and_a_Dockerfile_are_served_in_turn()
     {
         Assert.SkipWhen(TestImage.FindBinary("buildah") is null, "buildah is not installed");

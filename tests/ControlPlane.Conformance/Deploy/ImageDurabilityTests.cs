@@ -6,15 +6,13 @@ namespace ControlPlane.Conformance.Deploy;
 
 public sealed class ImageDurabilityTests : IDisposable
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(90);
-
     private readonly Scratch _scratch = new();
 
     public ImageDurabilityTests() => BusyBoxImage.Build().Save(_scratch["base.tar"], "web:1");
 
     public void Dispose() => _scratch.Dispose();
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Replacing_servers_never_discards_the_last_copy_of_an_image()
     {
         await using var group = await Operator.LaunchAsync(_scratch, 4);
@@ -23,7 +21,7 @@ public sealed class ImageDurabilityTests : IDisposable
             group.StartAsync("s3", [.. members, .. small]));
         await group.OkAsync("s1", "image", "push", "base.tar");
         await Eventually.BecomesAsync(() => group.DoctorAsync("s1"), report => Regex.IsMatch(
-            report, @"error +images: server s3 lacks 1 image blobs\s.*raise --registry-quota"), Deadline);
+            report, @"error +images: server s3 lacks 1 image blobs\s.*raise --registry-quota"));
         Assert.Matches("s3 .*reachable, lacks 1 image blobs", await group.OkAsync("s2", "member", "list"));
         Assert.Contains("would have default/web:1 (s3: the registry's quota",
             await group.RejectedAsync("s3", "member", "remove", "s1"));
@@ -31,7 +29,7 @@ public sealed class ImageDurabilityTests : IDisposable
         // A dead server can be removed while another has the image. Then only s1 has it.
         await group.StopAsync("s2");
         await Eventually.BecomesAsync(
-            () => group.OkAsync("s1", "member", "list"), table => table.Contains("leader     reachable"), Deadline);
+            () => group.OkAsync("s1", "member", "list"), table => table.Contains("leader     reachable"));
         await group.OkAsync("s1", "member", "remove", "s2");
         await group.OkAsync("s1", "member", "add", "s4", "--peer-address", group.PeerAddress("s4"));
         await group.StartAsync("s4", ["--join", group.List("s1", "s3"), .. small]);
@@ -48,10 +46,10 @@ public sealed class ImageDurabilityTests : IDisposable
         // With every copy gone, the doctor names the image.
         foreach (var name in (string[])["s3", "s4"]) Directory.Delete($"{group.Data(name)}/registry/blobs", true);
         await Eventually.BecomesAsync(() => group.DoctorAsync("s3"),
-            report => report.Contains("no reachable server has 4 blobs of default/web:1"), Deadline);
+            report => report.Contains("no reachable server has 4 blobs of default/web:1"));
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_backup_repairs_a_corrupt_blob_and_a_restore_names_incomplete_images()
     {
         await using var group = await Operator.LaunchAsync(_scratch, 2);
@@ -67,18 +65,17 @@ public sealed class ImageDurabilityTests : IDisposable
         var leader = (await group.RolesAsync("s1")).Single(member => member.Value == "leader").Key;
         var intact = File.ReadAllBytes(LayerOf(leader));
         Corrupt(leader);
-        await Eventually.BecomesAsync(
-            () => Task.FromResult(HasLayer(leader, intact)), isRepaired => isRepaired, Deadline);
+        await Eventually.BecomesAsync(() => Task.FromResult(HasLayer(leader, intact)), isRepaired => isRepaired);
 
         // The first backup may still be running, and its snapshot may be older than the push.
         var repairedAt = DateTimeOffset.UtcNow;
         await Eventually.UntilAsync(() => Backups().Any(backup => StartTimeOf(backup) > repairedAt),
-            () => $"no backup started after {repairedAt:u}: {string.Join(", ", Backups())}", Deadline);
+            () => $"no backup started after {repairedAt:u}: {string.Join(", ", Backups())}");
 
         // Once no copy is intact, the last complete backup outlives the retention.
         Corrupt(leader == "s1" ? "s2" : "s1");
         Corrupt(leader);
-        await Eventually.BecomesAsync(() => Task.FromResult(Backups().Length), count => count >= 3, Deadline);
+        await Eventually.BecomesAsync(() => Task.FromResult(Backups().Length), count => count >= 3);
         await Task.WhenAll(group.StopAsync("s1"), group.StopAsync("s2"));
 
         Assert.Equal(0, (await RestoreAsync(Backups().Min()!, "good")).ExitCode);

@@ -16,9 +16,12 @@ public sealed class JvmTests(ITestOutputHelper output) : IAsyncDisposable
 
     private readonly AppCluster _app = new(output);
 
+    // A deploy runs the framework's whole build.
+    static JvmTests() => TestTimeout.RaiseTo(TimeSpan.FromMinutes(10));
+
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task A_Maven_project_is_served_and_stores_a_row_through_JDBC()
     {
         await StartAsync("maven:3-eclipse-temurin-17", MavenPackages);
@@ -28,7 +31,7 @@ public sealed class JvmTests(ITestOutputHelper output) : IAsyncDisposable
             await _app.RunAsync(0, "app", "run", "-a", "shop", "--", "printenv", "SPRING_DATASOURCE_URL"));
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "apps")]
     public async Task Maven_downloads_once_and_a_Procfile_gets_the_variables_and_its_own_heap()
@@ -51,7 +54,7 @@ public sealed class JvmTests(ITestOutputHelper output) : IAsyncDisposable
             await _app.ShellAsync("cd shop; \"$CLI\" job run --cpus 10m --memory 1Gi -- printenv JAVA_TOOL_OPTIONS"));
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "apps")]
     public async Task A_Gradle_project_is_served_within_its_memory_and_stores_a_row_through_JDBC()

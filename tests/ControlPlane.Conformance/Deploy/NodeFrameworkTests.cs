@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Deploy;
 
@@ -10,6 +11,9 @@ namespace ControlPlane.Conformance.Deploy;
 public sealed class NodeFrameworkTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private readonly AppCluster _app = new(output);
+
+    // A deploy runs the framework's whole build.
+    static NodeFrameworkTests() => TestTimeout.RaiseTo(TimeSpan.FromMinutes(10));
 
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 
@@ -65,7 +69,7 @@ public sealed class NodeFrameworkTests(ITestOutputHelper output) : IAsyncDisposa
         Assert.Contains("body {", await _app.FetchAsync("/stylesheets/style.css"));
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task The_output_of_a_build_script_is_served_without_its_sources()
     {
         var npm = await StartAsync("node:20");

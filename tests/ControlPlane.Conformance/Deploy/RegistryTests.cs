@@ -7,13 +7,11 @@ namespace ControlPlane.Conformance.Deploy;
 [Trait("Part", "registry")]
 public sealed class RegistryTests : IDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
     private readonly Scratch _scratch = new();
 
     public void Dispose() => _scratch.Dispose();
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task A_push_needs_a_majority_and_a_server_replaces_missing_and_corrupt_blobs()
     {
         Assert.SkipWhen(TestImage.FindBinary("skopeo") is null, "skopeo is not installed");
@@ -51,7 +49,7 @@ public sealed class RegistryTests : IDisposable
         await RunAsync(0, "skopeo", pull);
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task An_app_is_deployed_through_the_reference_registry()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can run images");
@@ -60,10 +58,10 @@ public sealed class RegistryTests : IDisposable
             $"version: 0.1\nstorage: {{filesystem: {{rootdirectory: blobs}}}}\nhttp: {{addr: '{address}'}}");
         await using var registry =
             BinaryProcess.Start("docker-registry", _scratch.DirectoryPath, null, ["serve", "registry.yaml"]);
-        await registry.WaitForLineAsync("listening on", Timeout);
+        await registry.WaitForLineAsync("listening on");
         await using var dev = BinaryProcess.Start(
             _scratch.DirectoryPath, "dev", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0");
-        await dev.WaitForLineAsync("Ready: ", Timeout);
+        await dev.WaitForLineAsync("Ready: ");
         BusyBoxImage.Build().Save(_scratch["base.tar"], "busybox");
         Directory.CreateDirectory(_scratch["shop"]);
         File.WriteAllText(_scratch["shop/Procfile"], "worker: sleep 1000");
@@ -73,12 +71,12 @@ public sealed class RegistryTests : IDisposable
         Assert.Contains($"Pushed {address}/team/shop:latest", printed);
         Assert.Contains("worker: 1 ready", printed);
         dev.Interrupt();
-        await dev.WaitForExitAsync(Timeout);
+        await dev.WaitForExitAsync();
     }
 
     private async Task<string> RunAsync(int exitCode, string binary, params string[] arguments)
     {
-        var result = await BinaryProcess.RunAsync(binary, _scratch.DirectoryPath, null, arguments, Timeout);
+        var result = await BinaryProcess.RunAsync(binary, _scratch.DirectoryPath, null, arguments);
         Assert.True(result.ExitCode == exitCode, $"{result}");
         return result.Output;
     }

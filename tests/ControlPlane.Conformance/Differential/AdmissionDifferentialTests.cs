@@ -61,7 +61,7 @@ public sealed partial class AdmissionDifferentialTests : IAsyncDisposable
     private readonly ServerPair _servers = new();
     private readonly List<string> _differences = [];
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Webhooks_receive_the_same_reviews_and_clients_the_same_errors()
     {
         await _servers.StartAsync();
@@ -70,8 +70,7 @@ public sealed partial class AdmissionDifferentialTests : IAsyncDisposable
         // kube-apiserver loads each kind of configuration separately, some time after its last one is created.
         foreach (var (name, code) in ((string, int)[])[("silent", 400), ("kind", 422), ("mutated", 400)])
         {
-            await Eventually.BecomesAsync(
-                () => SelectAsync(name), both => both.Real.Code == code, TimeSpan.FromSeconds(60));
+            await Eventually.BecomesAsync(() => SelectAsync(name), both => both.Real.Code == code);
         }
 
         foreach (var name in Webhooks.Select(one => one.Name).Concat(Policies.Select(one => one.Name)))

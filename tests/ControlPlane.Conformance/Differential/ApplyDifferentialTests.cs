@@ -21,7 +21,7 @@ public sealed class ApplyDifferentialTests(SharedServers shared, ITestOutputHelp
     private readonly ServerPair _servers = shared.Pair;
     private readonly ConcurrentDictionary<int, int> _countsByCode = [];
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Objects_managedFields_and_conflicts_equal_those_of_the_real_server()
     {
         await _servers.StartAsync();
@@ -34,8 +34,7 @@ public sealed class ApplyDifferentialTests(SharedServers shared, ITestOutputHelp
             await Eventually.BecomesAsync(
                 () => _servers.SendAsync(HttpMethod.Get, path, null),
                 both => both.Real.Body.Items("status", "conditions").Any(
-                    condition => condition.Text("type") == "Established" && condition.Text("status") == "True"),
-                TimeSpan.FromSeconds(60));
+                    condition => condition.Text("type") == "Established" && condition.Text("status") == "True"));
         }
 
         var failures = new ConcurrentBag<string>();

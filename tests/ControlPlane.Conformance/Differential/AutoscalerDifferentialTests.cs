@@ -19,8 +19,6 @@ public sealed class AutoscalerDifferentialTests : IAsyncDisposable
     private const string Valid = "ValidMetricFound";
     private const string Worker = "apiVersion: example.com/v1, kind: Worker";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
     // A metric is "SOURCE TARGET: VALUES". The outcome is the sizes that the target gets, and the status's reason.
     private static readonly Case[] Cases =
     [
@@ -68,7 +66,7 @@ public sealed class AutoscalerDifferentialTests : IAsyncDisposable
     private readonly ServerPair _servers = new();
     private readonly Scratch _scratch = new();
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "operators")]
     public async Task Custom_kinds_are_scaled_and_budgeted_alike_also_when_the_adapter_fails_or_returns_nothing()
@@ -253,8 +251,7 @@ public sealed class AutoscalerDifferentialTests : IAsyncDisposable
                 return read(last.Real.Body) == expected && read(last.Ours.Body) == expected;
             },
             () => $"{path} should be \"{expected}\", but is \"{read(last.Real.Body)}\" there and "
-                + $"\"{read(last.Ours.Body)}\" here\n{last.Real.Body["status"]}\n{last.Ours.Body["status"]}",
-            Deadline);
+                + $"\"{read(last.Ours.Body)}\" here\n{last.Real.Body["status"]}\n{last.Ours.Body["status"]}");
         return last;
     }
 

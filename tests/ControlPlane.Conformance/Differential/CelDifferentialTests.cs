@@ -53,7 +53,7 @@ public sealed class CelDifferentialTests(SharedServers shared)
     private readonly ServerPair _servers = shared.Pair;
     private readonly Comparison _both = new(shared.Pair);
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Transition_rules_allow_the_same_updates()
     {
         await _servers.StartAsync();
@@ -76,7 +76,7 @@ public sealed class CelDifferentialTests(SharedServers shared)
         _both.AssertNoDifference();
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Expressions_have_the_same_results()
     {
         await _servers.StartAsync();
@@ -89,8 +89,7 @@ public sealed class CelDifferentialTests(SharedServers shared)
         await _servers.CreateAsync(policy);
         await _servers.CreateAsync(Seeds.Parse($"{{{Type}: ValidatingAdmissionPolicyBinding, "
             + "spec: {policyName: expressions, validationActions: [Deny]}}"));
-        await Eventually.BecomesAsync(
-            () => EvaluateAsync(Expressions.Length), both => !both.Real.IsSuccess, TimeSpan.FromSeconds(60));
+        await Eventually.BecomesAsync(() => EvaluateAsync(Expressions.Length), both => !both.Real.IsSuccess);
         foreach (var (index, expression) in Expressions.Index())
         {
             var (real, ours) = await EvaluateAsync(index);

@@ -8,7 +8,7 @@ public sealed class DeviceComparisonTests
 {
     private const string Pods = $"/api/v1/namespaces/{ServerPair.Namespace}/pods", Resource = "example.com/w";
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_plugin_gets_the_same_calls_from_the_kubelet_and_from_the_agent()
     {
         await using var pair = new NodePair();

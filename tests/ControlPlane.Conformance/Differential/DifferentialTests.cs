@@ -25,7 +25,7 @@ public sealed class DifferentialTests(SharedServers shared, ITestOutputHelper ou
     private readonly ServerPair _servers = shared.Pair;
     private readonly ConcurrentBag<string> _differences = [];
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task Both_servers_accept_the_same_writes_and_store_the_same_objects()
     {
         await _servers.StartAsync();

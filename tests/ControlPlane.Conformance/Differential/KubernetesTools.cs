@@ -31,8 +31,7 @@ internal static class KubernetesTools
             ["KUBECONFIG"] = kubeconfig,
             ["HOME"] = scratch.DirectoryPath
         };
-        var result = await BinaryProcess.RunAsync(
-            Require(name), scratch.DirectoryPath, environment, arguments, TimeSpan.FromSeconds(120), input);
+        var result = await BinaryProcess.RunAsync(Require(name), scratch.DirectoryPath, environment, arguments, input);
         Assert.True(result.ExitCode == 0, $"{name} {string.Join(' ', arguments)}: {result}");
         return result.Output;
     }

@@ -58,7 +58,7 @@ public sealed class MetadataDifferentialTests(SharedServers shared)
     private readonly ServerPair _servers = shared.Pair;
     private readonly Comparison _both = new(shared.Pair);
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Each_rule_for_metadata_is_the_same()
     {
         await DefineAsync();
@@ -85,7 +85,7 @@ public sealed class MetadataDifferentialTests(SharedServers shared)
         _both.AssertNoDifference();
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task The_same_kinds_accept_a_finalizer_without_a_slash()
     {
         await _servers.StartAsync();
@@ -101,7 +101,7 @@ public sealed class MetadataDifferentialTests(SharedServers shared)
     }
 
     // Webhooks are written against the library that kube-apiserver also uses for a PATCH.
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task JSON_patches_have_the_same_effect_on_absent_null_and_empty_members()
     {
         await DefineAsync();
@@ -131,7 +131,7 @@ public sealed class MetadataDifferentialTests(SharedServers shared)
         _both.AssertNoDifference();
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task A_repeated_YAML_key_follows_the_field_validation_of_the_request()
     {
         await _servers.StartAsync();
@@ -157,7 +157,7 @@ public sealed class MetadataDifferentialTests(SharedServers shared)
             || response.Warnings.Any(warning => warning.Replace("\\", "").Contains(Problem));
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task Small_rules_of_single_kinds_are_the_same()
     {
         await _servers.StartAsync();

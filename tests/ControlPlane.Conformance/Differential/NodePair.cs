@@ -54,7 +54,7 @@ internal sealed class NodePair : IAsyncDisposable
         foreach (var process in _processes)
         {
             process.KillTree();
-            await process.WaitForExitAsync(JsonCluster.Timeout);
+            await process.WaitForExitAsync();
             await process.DisposeAsync();
         }
 
@@ -74,7 +74,7 @@ internal sealed class NodePair : IAsyncDisposable
         using var api = new JsonCluster(config);
         try
         {
-            await node.WaitForLineAsync(kind == "agent" ? "Ready: " : "Successfully registered", JsonCluster.Timeout);
+            await node.WaitForLineAsync(kind == "agent" ? "Ready: " : "Successfully registered");
             return await scenario(new(api, config, output));
         }
         catch (Exception failure)

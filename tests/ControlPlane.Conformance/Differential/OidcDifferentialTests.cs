@@ -7,8 +7,6 @@ namespace ControlPlane.Conformance.Differential;
 /// <summary>Compares the users that the two servers derive from the tokens of one provider.</summary>
 public sealed class OidcDifferentialTests
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
     private static readonly string[] Claims =
     [
         "{}", """{"groups": "one"}""", """{"groups": null}""", """{"groups": []}""", """{"groups": [1, "a"]}""",
@@ -19,7 +17,7 @@ public sealed class OidcDifferentialTests
         $$"""{"groups": [{{string.Join(',', Enumerable.Range(0, 1400).Select(n => $"\"{n:d38}\""))}}]}""",
     ];
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Tokens_give_the_same_users_also_after_a_key_is_replaced_under_its_ID()
     {
         using var scratch = new Scratch();
@@ -53,6 +51,6 @@ public sealed class OidcDifferentialTests
         await AcceptedAsync(provider.Token("""{"jti": "new"}""", key: 1));
 
         Task AcceptedAsync(string token) => Eventually.BecomesAsync(
-            () => servers.ReviewSelfAsync(token), pair => pair.Real.IsSuccess && pair.Ours.IsSuccess, Deadline);
+            () => servers.ReviewSelfAsync(token), pair => pair.Real.IsSuccess && pair.Ours.IsSuccess);
     }
 }

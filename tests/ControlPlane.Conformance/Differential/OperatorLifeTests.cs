@@ -14,8 +14,6 @@ public sealed class OperatorLifeTests(SharedServers shared)
     private const string ConfigMaps = $"/api/v1/namespaces/{ServerPair.Namespace}/configmaps";
     private const string Apply = "application/apply-patch+yaml";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(90);
-
     // Each gets an object of its own, so that it meets one that is still stored in the old version.
     private static readonly string[] Verbs = ["merge", "json", "status", "scale", "apply", "put", "delete", "held"];
 
@@ -26,10 +24,10 @@ public sealed class OperatorLifeTests(SharedServers shared)
 
     private string Definition => $"{Definitions}/notes.{_group}";
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public Task Without_a_conversion_webhook() => RunAsync("plain.test");
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task With_a_conversion_webhook()
     {
         await using var backend = await StartWebhookAsync();
@@ -37,7 +35,7 @@ public sealed class OperatorLifeTests(SharedServers shared)
     }
 
     // Flux defaults the status, so that clients can tell a new object from a ready one.
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Objects_have_the_defaults_of_their_storage_version()
     {
         _group = "defaults.test";
@@ -56,7 +54,7 @@ public sealed class OperatorLifeTests(SharedServers shared)
         _both.AssertNoDifference();
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_conversion_webhook_sees_a_default_that_is_newer_than_the_object()
     {
         await using var backend = await StartWebhookAsync();
@@ -72,7 +70,7 @@ public sealed class OperatorLifeTests(SharedServers shared)
         _both.AssertNoDifference();
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_field_selector_sees_the_result_of_the_conversion_webhook()
     {
         await using var backend = await StartWebhookAsync();
@@ -93,7 +91,7 @@ public sealed class OperatorLifeTests(SharedServers shared)
             // kube-apiserver responds with 429 until its watch cache is filled.
             var (real, ours) = await Eventually.BecomesAsync(
                 () => _servers.GetEachAsync(WatchAfter(listed.Real), WatchAfter(listed.Ours)),
-                both => both.Real.IsSuccess && both.Real.Body.Text("type") == type, Deadline);
+                both => both.Real.IsSuccess && both.Real.Body.Text("type") == type);
             _both.Compare($"watch of {spec}", real, ours);
         }
 
@@ -108,7 +106,7 @@ public sealed class OperatorLifeTests(SharedServers shared)
     }
 
     // Otherwise the event would make an operator report it again, forever.
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_status_that_the_storage_version_cannot_hold_writes_nothing()
     {
         _group = "unstored.test";
@@ -222,7 +220,7 @@ public sealed class OperatorLifeTests(SharedServers shared)
         // kube-apiserver serves a changed definition a little later.
         var probe = Seeds.Parse(Note(storage, "name: probe", $"revision: {_revision}"));
         await Eventually.BecomesAsync(() => _servers.SendAsync(HttpMethod.Post, $"{Notes(storage)}?dryRun=All", probe),
-            both => both.Real.IsSuccess, Deadline);
+            both => both.Real.IsSuccess);
     }
 
     private async Task PrepareAsync(string set, string version)
@@ -246,7 +244,7 @@ public sealed class OperatorLifeTests(SharedServers shared)
         // wait for etcd's latest revision, which it may not see until another object of this kind is written.
         var watch = $"{all}&watch=true&resourceVersion=0&timeoutSeconds=1&fieldSelector=metadata.name={set}-put";
         var watched = await Eventually.BecomesAsync(() => _servers.SendAsync(HttpMethod.Get, watch, null),
-            both => both.Real.Body.Text("type") == "ADDED", Deadline);
+            both => both.Real.Body.Text("type") == "ADDED");
         _both.Compare(watch, watched.Real, watched.Ours);
         await _both.SendAsync("GET", $"{one}-put");
         await _both.SendAsync("GET", all);
@@ -318,12 +316,12 @@ public sealed class OperatorLifeTests(SharedServers shared)
         await _servers.SendAsync(HttpMethod.Delete, Definition, null);
         await Eventually.BecomesAsync(() => _servers.SendAsync(HttpMethod.Get, last, null),
             both => both.Real.Body.At("metadata", "deletionTimestamp") is not null
-                && both.Ours.Body.At("metadata", "deletionTimestamp") is not null, Deadline);
+                && both.Ours.Body.At("metadata", "deletionTimestamp") is not null);
         await _both.SendAsync("GET", last);
         await _servers.SendAsync(HttpMethod.Patch, last, Seeds.Parse("metadata: {finalizers: []}"));
         await IsGoneAsync(Definition);
     }
 
     private Task IsGoneAsync(string path) => Eventually.BecomesAsync(
-        () => _servers.SendAsync(HttpMethod.Get, path, null), both => both is ({ Code: 404 }, { Code: 404 }), Deadline);
+        () => _servers.SendAsync(HttpMethod.Get, path, null), both => both is ({ Code: 404 }, { Code: 404 }));
 }

@@ -13,7 +13,7 @@ public sealed class PluginOnKubernetesTests(SharedServers servers) : IClassFixtu
 
     public void Dispose() => _scratch.Dispose();
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task An_operator_of_a_foreign_CRD_keeps_its_call_results_when_it_is_killed()
     {
         var kubeconfig = await BuildAsync("database");
@@ -28,8 +28,7 @@ public sealed class PluginOnKubernetesTests(SharedServers servers) : IClassFixtu
         using var cluster = new JsonCluster(kubeconfig);
         try
         {
-            await plugin.WaitForLineAsync(
-                "waiting for the CRD databases.db.example.org: it does not exist", JsonCluster.Timeout);
+            await plugin.WaitForLineAsync("waiting for the CRD databases.db.example.org: it does not exist");
             await scenario.RunAsync(cluster, async () =>
             {
                 plugin.KillHard();
@@ -47,7 +46,7 @@ public sealed class PluginOnKubernetesTests(SharedServers servers) : IClassFixtu
         }
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_plugin_installs_its_CRD_and_applies_and_migrates_its_children()
     {
         const string Sites = "/apis/example.dev/v1/namespaces/default/websites";
@@ -55,7 +54,7 @@ public sealed class PluginOnKubernetesTests(SharedServers servers) : IClassFixtu
         var kubeconfig = await BuildAsync("website");
         await using var plugin = Start("website", kubeconfig, null);
         using var cluster = new JsonCluster(kubeconfig);
-        await plugin.WaitForLineAsync("Website installed; watching", JsonCluster.Timeout);
+        await plugin.WaitForLineAsync("Website installed; watching");
         await cluster.CreateAsync(
             Sites, "{apiVersion: example.dev/v1, kind: Website, metadata: {name: hello}, spec: {html: one}}");
         await cluster.UntilAsync($"{Sites}/hello", site => site.Flag("status", "ready") == false);
@@ -86,7 +85,7 @@ public sealed class PluginOnKubernetesTests(SharedServers servers) : IClassFixtu
         File.Copy(Path.Combine(AppContext.BaseDirectory, $"{sample}.cs"), _scratch[$"{sample}.cs"]);
         await PluginPackage.UnpackAsync(TestContext.Current.CancellationToken);
         var built = await BinaryProcess.RunAsync(
-            "dotnet", _scratch.DirectoryPath, null, ["publish", $"{sample}.cs", "-o", "out"], 2 * JsonCluster.Timeout);
+            "dotnet", _scratch.DirectoryPath, null, ["publish", $"{sample}.cs", "-o", "out"]);
         Assert.True(built.ExitCode == 0, built.ToString());
         return servers.Pair.WriteRealKubeConfig();
     }

@@ -50,7 +50,7 @@ public sealed partial class PodSecurityDifferentialTests(SharedServers shared)
     private static readonly string[] Policies =
         ["baseline latest", "restricted latest", "baseline v1.28", "restricted v1.21"];
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task Random_pods_fail_the_same_checks()
     {
         var servers = shared.Pair;

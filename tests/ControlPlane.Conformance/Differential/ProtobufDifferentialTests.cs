@@ -22,7 +22,7 @@ public sealed class ProtobufDifferentialTests(SharedServers shared, ITestOutputH
 
     private readonly ServerPair _servers = shared.Pair;
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task Each_server_reads_the_others_CRDs_unchanged()
     {
         await _servers.StartAsync();
@@ -43,7 +43,7 @@ public sealed class ProtobufDifferentialTests(SharedServers shared, ITestOutputH
         }
     }
 
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     public async Task Kubernetes_finds_the_unsupported_keywords_in_our_encoding()
     {
         await _servers.StartAsync();
@@ -56,7 +56,7 @@ public sealed class ProtobufDifferentialTests(SharedServers shared, ITestOutputH
         Assert.Equal(asJson.Body.Text("message"), status.Text("message"));
     }
 
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     public async Task A_Go_client_manages_a_CRD_whose_objects_keep_every_field()
     {
         await _servers.StartAsync();
@@ -92,7 +92,7 @@ public sealed class ProtobufDifferentialTests(SharedServers shared, ITestOutputH
         await ExchangeAsync(Ours, HttpMethod.Delete, selected);
     }
 
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     public async Task Every_kind_is_listed_and_watched_in_every_encoding_that_the_manual_promises()
     {
         await _servers.StartAsync();
@@ -145,8 +145,7 @@ public sealed class ProtobufDifferentialTests(SharedServers shared, ITestOutputH
         var isProtected = definition.Text("spec", "group").EndsWith(".k8s.io");
         await Eventually.BecomesAsync(() => _servers.SendAsync(HttpMethod.Get, path, null),
             both => both.Real.Body.Items("status", "conditions").Count(one => one.Text("status") == "True")
-                == (isProtected ? 3 : 2),
-            TimeSpan.FromSeconds(60));
+                == (isProtected ? 3 : 2));
         return path;
     }
 

@@ -18,7 +18,7 @@ public sealed class RbacDifferentialTests(SharedServers shared, ITestOutputHelpe
     private readonly ConcurrentBag<string> _differences = [];
     private readonly ConcurrentDictionary<(string Check, bool IsAllowed), int> _counts = [];
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Reviews_requests_and_escalation_checks_are_decided_as_on_the_real_server()
     {
         await _servers.StartAsync();
@@ -99,7 +99,7 @@ public sealed class RbacDifferentialTests(SharedServers shared, ITestOutputHelpe
                 + $" {{verb: {verb}, group: {RbacScenario.Group}, resource: roles, namespace: '{scope}'}}}}}}");
             await Eventually.BecomesAsync(
                 () => _servers.SendAsync(HttpMethod.Post, Reviews, review),
-                both => IsAllowed(both.Real) && IsAllowed(both.Ours), TimeSpan.FromSeconds(60));
+                both => IsAllowed(both.Real) && IsAllowed(both.Ours));
         }
     }
 

@@ -49,9 +49,7 @@ public sealed class RealClientTests
         spec: {selector: {app: db}, publishNotReadyAddresses: false, ports: [{port: 80, nodePort: 0}]}
         """;
 
-    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(90);
-
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     public async Task The_real_kube_scheduler_binds_a_pod_under_its_own_name()
     {
         var program = KubernetesTools.Require("kube-scheduler");
@@ -75,14 +73,14 @@ public sealed class RealClientTests
               tolerations: [{operator: Exists}]
               containers: [{name: main, image: app:1}]
             """);
-        await KubectlAsync(scratch, "wait pod/p --for=condition=Ready --timeout=100s");
+        await KubectlAsync(scratch, $"wait pod/p --for=condition=Ready {TestTimeout.Flag}");
         await Eventually.BecomesAsync(
             () => KubectlAsync(
                 scratch, "get events --field-selector=reason=Scheduled -o jsonpath={.items[*].reportingComponent}"),
-            reporter => reporter == "second", StartTimeout);
+            reporter => reporter == "second");
     }
 
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     public async Task Objects_that_pass_through_the_Go_types_and_are_written_back_do_not_change()
     {
         const string Objects = "statefulset/db pod/db-0 service/db persistentvolumeclaim/data-db-0";
@@ -91,7 +89,7 @@ public sealed class RealClientTests
         using var scratch = new Scratch();
         await using var cluster = await StartAsync(scratch);
         await KubectlAsync(scratch, "create -f -", Workloads);
-        await KubectlAsync(scratch, "rollout status statefulset/db --timeout=100s");
+        await KubectlAsync(scratch, "rollout status statefulset/db");
         var before = await KubectlAsync(scratch, Versions);
         var converted = await KubernetesTools.RunAsync("kubectl-convert", scratch["kubeconfig"], scratch,
             ["-f", "-", "--local", "-o", "yaml"], await KubectlAsync(scratch, $"get {Objects} -o yaml"));
@@ -99,7 +97,7 @@ public sealed class RealClientTests
         Assert.Equal(before, await KubectlAsync(scratch, Versions));
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task The_starter_chart_of_Helm_serves_a_page_beside_a_pod_with_an_Exists_selector()
     {
         KubernetesTools.Require("helm");
@@ -109,15 +107,15 @@ public sealed class RealClientTests
         await KubectlAsync(pool.Scratch, "create -f -", ExistsPod);
         await HelmAsync(pool.Scratch, "create demo");
         await HelmAsync(pool.Scratch, "install demo demo --wait");
-        await KubectlAsync(pool.Scratch, "wait pod/exists --for=condition=Ready --timeout=100s");
+        await KubectlAsync(pool.Scratch, $"wait pod/exists --for=condition=Ready {TestTimeout.Flag}");
         // The node programs the Service a moment after its pod is ready.
         await Eventually.BecomesAsync(
             () => KubernetesTools.RunAsync("kubectl", pool.KubeConfig, pool.Scratch,
                 ["exec", "exists", "--", "sh", "-c", "curl -sm 2 demo || true"]),
-            page => page == "from the chart\n", StartTimeout);
+            page => page == "from the chart\n");
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task Helm_with_its_defaults_installs_upgrades_rolls_back_and_uninstalls()
     {
         const string State = "get deployment demo -o jsonpath={.spec.replicas}/{.spec.template.metadata.labels.tier}"
@@ -141,7 +139,7 @@ public sealed class RealClientTests
         Assert.Equal("3//Apply", await KubectlAsync(scratch, State));
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task Kubectl_moves_from_client_side_to_server_side_apply_and_back()
     {
         const string Data = "get configmap c -o jsonpath={.data}";
@@ -166,7 +164,7 @@ public sealed class RealClientTests
         var cluster = BinaryProcess.Start(
             scratch.DirectoryPath, ("dev --runtime process --simulated-nodes 2 --data data"
             + " --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0 --kubeconfig kubeconfig").Split(' '));
-        await cluster.WaitForLineAsync("Ready: ", StartTimeout);
+        await cluster.WaitForLineAsync("Ready: ");
         return cluster;
     }
 

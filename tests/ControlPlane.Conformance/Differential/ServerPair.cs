@@ -26,8 +26,6 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
 {
     public const string Namespace = "differential";
 
-    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(120);
-
     private readonly Scratch _scratch = new();
     private readonly Stack<IAsyncDisposable> _processes = [];
     private readonly int[] _ports = Scratch.FreePorts(2);
@@ -122,8 +120,7 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
                 + $"schema: {{openAPIV3Schema: {schema}}}}}]}}}}"));
         Assert.True(real.Code is 201 or 409 && ours.Code == real.Code, $"{real} there, {ours} here");
         var path = $"/apis/{group}/v1/namespaces/{Namespace}/{plural}";
-        await Eventually.BecomesAsync(() => SendAsync(HttpMethod.Get, path, null), both => both.Real.IsSuccess,
-            StartTimeout);
+        await Eventually.BecomesAsync(() => SendAsync(HttpMethod.Get, path, null), both => both.Real.IsSuccess);
         return path;
     }
 
@@ -154,7 +151,7 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
         var ours = BinaryProcess.Start(_scratch.DirectoryPath,
             [.. $"server --name s --data s --listen 127.0.0.1:{_ports[1]}".Split(' '), .. flags]);
         _processes.Push(ours);
-        await ours.WaitForLineAsync("Ready: ", StartTimeout);
+        await ours.WaitForLineAsync("Ready: ");
         var real = BinaryProcess.Start(apiServer, _scratch.DirectoryPath, null, [.. $"""
             --etcd-servers={etcd.Url} --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --secure-port={_ports[0]}
             --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/16 --allow-privileged
@@ -163,11 +160,11 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
             --service-account-issuer=https://kubernetes.default.svc --authorization-mode=RBAC
             """.Split(' ', '\n'), .. flags]);
         _processes.Push(real);
-        await real.WaitForLineAsync("Serving securely", StartTimeout);
+        await real.WaitForLineAsync("Serving securely");
         _client = new(KubernetesClientConfiguration.BuildConfigFromConfigFile(_scratch["s/kubeconfig"]));
         await Eventually.BecomesAsync(
             () => SendAsync(_ports[0], HttpMethod.Get, "/api/v1/namespaces/default/services/kubernetes", null, ""),
-            response => response.IsSuccess, StartTimeout);
+            response => response.IsSuccess);
         await CreateAsync(Seeds.Parse($"{{apiVersion: v1, kind: Namespace, metadata: {{name: {Namespace}}}}}"));
         await CreateAsync(Seeds.Parse("{apiVersion: v1, kind: ServiceAccount, metadata: {name: default}}"));
         // Only our server starts with a default StorageClass and a default IngressClass.

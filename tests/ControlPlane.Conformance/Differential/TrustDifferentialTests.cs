@@ -9,9 +9,7 @@ public sealed class TrustDifferentialTests(ITestOutputHelper output)
 {
     private const string ConfigMaps = $"/api/v1/namespaces/{ServerPair.Namespace}/configmaps?dryRun=All";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(240);
-
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "operators")]
     public async Task Certificates_of_a_Go_program_get_the_same_verdict_for_admission_and_conversion()
@@ -19,13 +17,12 @@ public sealed class TrustDifferentialTests(ITestOutputHelper output)
         using var scratch = new Scratch();
         var built = await BinaryProcess.RunAsync(KubernetesTools.Require("go"), scratch.DirectoryPath,
             new Dictionary<string, string> { ["GO111MODULE"] = "off", ["CGO_ENABLED"] = "0" },
-            ["build", "-o", "webhooks", $"{Repository.Root}/tests/ControlPlane.Conformance/go/certificates.go"],
-            Timeout);
+            ["build", "-o", "webhooks", $"{Repository.Root}/tests/ControlPlane.Conformance/go/certificates.go"]);
         Assert.True(built.ExitCode == 0, built.ToString());
         await using var webhooks = BinaryProcess.Start(scratch["webhooks"], scratch.DirectoryPath, null, []);
         await using var servers = new ServerPair();
         await servers.StartAsync();
-        await webhooks.WaitForLineAsync("ready", Timeout);
+        await webhooks.WaitForLineAsync("ready");
         var shapes = JsonNode.Parse(await File.ReadAllTextAsync(scratch["shapes.json"])).Items().ToList();
         Assert.NotEmpty(shapes);
         foreach (var shape in shapes) await RegisterAsync(servers, shape);
@@ -37,11 +34,11 @@ public sealed class TrustDifferentialTests(ITestOutputHelper output)
             // The webhook denies every request that reaches it, so a success means that it is not registered yet.
             var labeled = Seeds.Parse($"{{metadata: {{name: a, labels: {{shape: {name}}}}}}}");
             var admitted = await Eventually.BecomesAsync(() => servers.SendAsync(HttpMethod.Post, ConfigMaps, labeled),
-                both => !both.Real.IsSuccess && !both.Ours.IsSuccess, Timeout);
+                both => !both.Real.IsSuccess && !both.Ours.IsSuccess);
             var item = Seeds.Parse($"{{apiVersion: {name}.example.com/v2, kind: Item, metadata: {{name: a}}}}");
             var converted = await Eventually.BecomesAsync(
                 () => servers.SendAsync(HttpMethod.Post, $"/apis/{name}.example.com/v2/items", item),
-                both => both.Real.Code != 404 && both.Ours.Code != 404, Timeout);
+                both => both.Real.Code != 404 && both.Ours.Code != 404);
             output.WriteLine($"{name}: {admitted.Ours}");
             var expected = shape.Flag("trusted") == true ? "reached" : "tls: failed to verify certificate";
             differences.AddRange(new[] { admitted, converted }

@@ -13,8 +13,6 @@ public sealed class VolumeDifferentialTests(ITestOutputHelper output) : IAsyncDi
 {
     private const string AttributesClasses = "/apis/storage.k8s.io/v1/volumeattributesclasses";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(90);
-
     private static readonly string[] Controllers =
     [
         "persistentvolume-binder-controller", "persistentvolume-protection-controller", "namespace-controller",
@@ -43,10 +41,10 @@ public sealed class VolumeDifferentialTests(ITestOutputHelper output) : IAsyncDi
 
     public ValueTask DisposeAsync() => _servers.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public Task Claims_volumes_and_namespaces_agree_with_kubernetes_after_each_write() => CompareAsync(0, 36, 16);
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "volumes")]
     public Task They_agree_in_more_and_longer_sequences() => CompareAsync(100, 60, 40);
@@ -129,7 +127,7 @@ public sealed class VolumeDifferentialTests(ITestOutputHelper output) : IAsyncDi
             previous = real;
             report = Differences(real, Summarize(_state.Ours));
             return isStable && report == "" && isComplete(_state.Real);
-        }, () => report == "" ? "Kubernetes has not finished" : report, Deadline);
+        }, () => report == "" ? "Kubernetes has not finished" : report);
         CountTransitions(before);
     }
 
@@ -166,7 +164,7 @@ public sealed class VolumeDifferentialTests(ITestOutputHelper output) : IAsyncDi
 
         Task UntilAsync(Func<JsonObject, bool> holds) => Eventually.UntilAsync(
             async () => holds((await _servers.SendAsync(HttpMethod.Get, $"{Claims}/{name}", null)).Real.Body),
-            () => $"kube-controller-manager has not processed {name}", Deadline);
+            () => $"kube-controller-manager has not processed {name}");
     }
 
     private async Task<(Objects Real, Objects Ours)> ListAsync()

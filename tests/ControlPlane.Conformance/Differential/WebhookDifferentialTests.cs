@@ -26,7 +26,7 @@ public sealed class WebhookDifferentialTests(SharedServers shared)
         """{"op": "add", "path": "/status/message", "value": "m"}""",
     ];
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Patches_and_busy_responses_have_the_same_effect()
     {
         var servers = shared.Pair;
@@ -44,7 +44,7 @@ public sealed class WebhookDifferentialTests(SharedServers shared)
             + "objectSelector: {matchLabels: {test: lenient}}, rules: [{apiGroups: [''], apiVersions: [v1], "
             + "operations: [CREATE], resources: [pods, persistentvolumeclaims]}]}]}"));
         await Eventually.BecomesAsync(() => servers.SendAsync(HttpMethod.Post, $"{Space}/pods?dryRun=All",
-            Seeds.Parse(Pod(2))), pair => pair.Real.Code == 500, TimeSpan.FromSeconds(60));
+            Seeds.Parse(Pod(2))), pair => pair.Real.Code == 500);
         for (var index = 0; index < Patches.Length; index++)
         {
             var (real, ours) =

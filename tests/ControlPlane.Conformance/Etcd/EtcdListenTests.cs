@@ -7,16 +7,14 @@ namespace ControlPlane.Conformance.Etcd;
 /// <summary>Tests <c>--etcd-listen</c> and <c>--etcd-tls</c> from the command line.</summary>
 public sealed class EtcdListenTests
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Only_the_administrator_certificate_is_accepted()
     {
         using var scratch = new Scratch();
         await using var server = BinaryProcess.Start(scratch.DirectoryPath,
             "server", "--name", "s1",
                 "--data", scratch["s1"], "--listen", "127.0.0.1:0", "--etcd-listen", "127.0.0.1:0");
-        var url = (await server.WaitForLineAsync("etcd: https://", Timeout)).Split("etcd: ")[1].Trim();
+        var url = (await server.WaitForLineAsync("etcd: https://")).Split("etcd: ")[1].Trim();
         var etcdctl = Etcdctl.Find(url, scratch);
         string Pki(string file) => Path.Combine(scratch["s1"], "pki", file);
 
@@ -40,8 +38,8 @@ public sealed class EtcdListenTests
             "server", "--name", "s1", "--data",
                 scratch["s1"], "--listen", "127.0.0.1:0", "--etcd-listen", "127.0.0.1:0", "--etcd-tls", "false");
         Assert.Contains("including Secrets, without a certificate",
-            await server.WaitForLineAsync("warning: --etcd-tls false exposes the whole store", Timeout));
-        await server.WaitForLineAsync("etcd: http://", Timeout);
+            await server.WaitForLineAsync("warning: --etcd-tls false exposes the whole store"));
+        await server.WaitForLineAsync("etcd: http://");
     }
 
     [Fact]

@@ -4,9 +4,7 @@ namespace ControlPlane.Conformance.Etcd;
 
 public sealed class EtcdLoginTests
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(40);
-
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task A_server_logs_in_with_a_role_for_its_prefix_and_again_when_its_token_is_invalid()
     {
         Assert.SkipWhen(EtcdServer.Binary is null, "etcd is not on the PATH");
@@ -23,11 +21,11 @@ public sealed class EtcdLoginTests
         foreach (var rejected in (string[][])[command, [.. login, "wrong"]])
         {
             await using var waiting = BinaryProcess.Start(scratch.DirectoryPath, rejected);
-            await waiting.WaitForLineAsync("check --etcd-user and --etcd-password-file", Timeout);
+            await waiting.WaitForLineAsync("check --etcd-user and --etcd-password-file");
         }
 
         await using var server = BinaryProcess.Start(scratch.DirectoryPath, [.. login, "right"]);
-        await server.WaitForLineAsync("Ready: ", Timeout);
+        await server.WaitForLineAsync("Ready: ");
         await WriteAsync("first");
 
         // Setting a password revokes the user's tokens.
@@ -35,7 +33,7 @@ public sealed class EtcdLoginTests
         await WriteAsync("second");
         await etcd.KillAsync();
         await etcd.StartAsync();
-        await server.WaitForLineAsync("resumed watching etcd", Timeout);
+        await server.WaitForLineAsync("resumed watching etcd");
         await WriteAsync("third");
 
         Task WriteAsync(string name) => ShellAsync($"echo '{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}"
@@ -44,7 +42,7 @@ public sealed class EtcdLoginTests
         async Task ShellAsync(string script)
         {
             var result = await BinaryProcess.RunAsync("sh", scratch.DirectoryPath,
-                new Dictionary<string, string> { ["ETCDCTL_ENDPOINTS"] = etcd.Url }, ["-ec", script], Timeout);
+                new Dictionary<string, string> { ["ETCDCTL_ENDPOINTS"] = etcd.Url }, ["-ec", script]);
             Assert.True(result.ExitCode == 0, $"{script}: {result}");
         }
     }

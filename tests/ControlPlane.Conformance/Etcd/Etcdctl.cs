@@ -6,9 +6,6 @@ namespace ControlPlane.Conformance.Etcd;
 /// <summary>Runs Debian's unmodified etcdctl against a set of servers.</summary>
 internal sealed partial class Etcdctl(string path, string endpoints, Scratch scratch)
 {
-    // Allows for etcdctl's own timeouts on a busy host.
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(40);
-
     public string Endpoints => endpoints;
 
     /// <summary>Finds etcdctl on the PATH. Skips the test if it is missing.</summary>
@@ -25,7 +22,7 @@ internal sealed partial class Etcdctl(string path, string endpoints, Scratch scr
     public Task<Finished> RunAsync(IEnumerable<string> arguments, string? input = null) =>
         BinaryProcess.RunAsync(
             path, scratch.DirectoryPath, EnvironmentVariables(), ["--command-timeout=20s",
-                .. arguments], Deadline, input);
+                .. arguments], input);
 
     /// <summary>Runs and expects success.</summary>
     /// <returns>Standard output.</returns>

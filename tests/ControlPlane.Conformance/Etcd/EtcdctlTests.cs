@@ -9,8 +9,6 @@ namespace ControlPlane.Conformance.Etcd;
 /// </summary>
 public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(40);
-
     [Theory]
     [InlineData("keys")]
     [InlineData("transactions")]
@@ -24,7 +22,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         var expected = await File.ReadAllTextAsync(path);
         // Each server publishes its etcd endpoint once there is a leader.
         await Eventually.BecomesAsync(
-            () => etcdctl.OkAsync("member", "list"), list => list.Split(", http://").Length == 4, Timeout);
+            () => etcdctl.OkAsync("member", "list"), list => list.Split(", http://").Length == 4);
         var actual = await Transcript.ReplayAsync(expected, etcdctl);
         if (Environment.GetEnvironmentVariable("UPDATE_GOLDEN") == "1")
         {
@@ -40,14 +38,14 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         await etcdctl.OkAsync("put", "t/watch/a", "1");
         var revision = Between(await etcdctl.OkAsync("get", "t/watch/a", "-w", "json"), "\"mod_revision\":", ",");
         await using var watch = etcdctl.Start("watch", "t/watch/", "--prefix", "--rev", revision, "--prev-kv");
-        await watch.WaitForLineAsync("t/watch/a", Timeout);
+        await watch.WaitForLineAsync("t/watch/a");
 
         await etcdctl.At(group.Servers.EtcdEndpoint(1)).OkAsync("put", "t/watch/b", "2");
         await etcdctl.At(group.Servers.EtcdEndpoint(2)).OkAsync("put", "t/watch/b", "3");
         await etcdctl.OkAsync("del", "t/watch/a");
 
-        await watch.WaitForLineAsync("DELETE", Timeout);
-        await watch.WaitForLineAsync("t/watch/a", Timeout);
+        await watch.WaitForLineAsync("DELETE");
+        await watch.WaitForLineAsync("t/watch/a");
         Assert.StartsWith(
             "PUT\nt/watch/a\n1\nPUT\nt/watch/b\n2\nPUT\nt/watch/b\n2\nt/watch/b\n3\nDELETE\nt/watch/a\n1\n",
             watch.Output.Replace("PUT\n\n\n", "PUT\n"));
@@ -58,28 +56,28 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         await using var first = etcdctl.Start("lock", "t/lock");
-        var held = await first.WaitForLineAsync("t/lock/", Timeout);
+        var held = await first.WaitForLineAsync("t/lock/");
         await using var second = etcdctl.Start("lock", "t/lock");
         // The second client is queued and does not hold the lock.
         await Eventually.BecomesAsync(() => etcdctl.OkAsync("get", "t/lock", "--prefix", "--keys-only"),
-            keys => keys.Split("t/lock/").Length == 3, Timeout);
+            keys => keys.Split("t/lock/").Length == 3);
         Assert.DoesNotContain("t/lock/", second.Output);
         first.Interrupt();
-        Assert.NotEqual(held, await second.WaitForLineAsync("t/lock/", Timeout));
+        Assert.NotEqual(held, await second.WaitForLineAsync("t/lock/"));
         second.Interrupt();
 
         await using var leader = etcdctl.Start("elect", "t/election", "one");
-        await leader.WaitForLineAsync("one", Timeout);
+        await leader.WaitForLineAsync("one");
         await using var listener = etcdctl.Start("elect", "--listen", "t/election");
-        await listener.WaitForLineAsync("one", Timeout);
+        await listener.WaitForLineAsync("one");
         await using var candidate = etcdctl.Start("elect", "t/election", "two");
         leader.Interrupt();
-        await candidate.WaitForLineAsync("two", Timeout);
-        await listener.WaitForLineAsync("two", Timeout);
+        await candidate.WaitForLineAsync("two");
+        await listener.WaitForLineAsync("two");
         candidate.Interrupt();
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_renewed_lease_survives_and_an_expired_one_deletes_its_key()
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
@@ -87,7 +85,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         // its TTL when the other one expires.
         var kept = Between(await etcdctl.OkAsync("lease", "grant", "10"), "lease ", " granted");
         await using var keeping = etcdctl.Start("lease", "keep-alive", kept);
-        await keeping.WaitForLineAsync("keepalived", Timeout);
+        await keeping.WaitForLineAsync("keepalived");
         var left = Between(await etcdctl.OkAsync("lease", "grant", "10"), "lease ", " granted");
         await etcdctl.OkAsync("put", "t/lease/left", "1", "--lease", left);
         await etcdctl.OkAsync("put", "t/lease/kept", "1", "--lease", kept);
@@ -95,7 +93,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         Assert.Contains("attached keys([t/lease/kept])", await etcdctl.OkAsync("lease", "timetolive", kept, "--keys"));
 
         var keys = await Eventually.BecomesAsync(() => etcdctl.OkAsync("get", "t/lease/", "--prefix", "--keys-only"),
-            keys => !keys.Contains("left"), Timeout);
+            keys => !keys.Contains("left"));
 
         Assert.Contains("t/lease/kept", keys);
         await etcdctl.OkAsync("lease", "revoke", kept);
@@ -110,13 +108,13 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         await using var mirror = etcdctl.Start(
             "make-mirror", "--prefix", "t/source/", "--dest-prefix", "t/mirror/", group.Servers.EtcdEndpoint(1));
         await Eventually.BecomesAsync(
-            () => etcdctl.OkAsync("get", "t/mirror/", "--prefix"), got => got == "t/mirror/a\n1\n", Timeout);
+            () => etcdctl.OkAsync("get", "t/mirror/", "--prefix"), got => got == "t/mirror/a\n1\n");
         await etcdctl.OkAsync("put", "t/source/b", "2");
         await Eventually.BecomesAsync(() => etcdctl.OkAsync("get", "t/mirror/", "--prefix"),
-            got => got == "t/mirror/a\n1\nt/mirror/b\n2\n", Timeout);
+            got => got == "t/mirror/a\n1\nt/mirror/b\n2\n");
         await etcdctl.OkAsync("del", "t/source/a");
         await Eventually.BecomesAsync(
-            () => etcdctl.OkAsync("get", "t/mirror/", "--prefix"), got => got == "t/mirror/b\n2\n", Timeout);
+            () => etcdctl.OkAsync("get", "t/mirror/", "--prefix"), got => got == "t/mirror/b\n2\n");
     }
 
     [Fact]
@@ -157,11 +155,10 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
     public async Task Leadership_moves_to_the_member_that_is_named()
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
-        var target =
-            await Eventually.BecomesAsync(() => FollowerAsync(etcdctl), found => found.Id.Length > 0, Timeout);
+        var target = await Eventually.BecomesAsync(() => FollowerAsync(etcdctl), found => found.Id.Length > 0);
         Assert.Contains("Leadership transferred", await etcdctl.OkAsync("move-leader", target.Id));
         await Eventually.BecomesAsync(() => etcdctl.At(target.Endpoint).OkAsync("endpoint", "status"),
-            status => status.Split(", ")[4] == "true", Timeout);
+            status => status.Split(", ")[4] == "true");
         await etcdctl.OkAsync("put", "t/moved", "1");
     }
 

@@ -7,35 +7,35 @@ namespace ControlPlane.Conformance.Etcd;
 /// </summary>
 public sealed class OnEtcdTests
 {
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task Jobs_run_on_an_external_etcd_through_its_restart_and_a_leader_crash()
     {
         if (EtcdServer.Binary is null) Assert.Skip("etcd is not on the PATH");
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 2, onEtcd: true);
-        var leader = await group.LeaderAsync(TimeSpan.FromSeconds(30));
+        var leader = await group.LeaderAsync();
         var survivor = 1 - leader;
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, group.KubeConfig(survivor), scratch);
         group.StartAgent(leader, "--simulated-nodes", "2", "--simulated-run-seconds", "1");
-        await group.Agent!.WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(30));
+        await group.Agent!.WaitForLineAsync("Ready: ");
 
         await kubectl.OkWithInputAsync(Job("first"), "apply", "-f", "-");
-        await kubectl.OkAsync("wait", "--for=condition=complete", "job/first", "--timeout=60s");
+        await kubectl.OkAsync("wait", "--for=condition=complete", "job/first");
 
         await group.Etcd!.KillAsync();
         await group.Etcd.StartAsync();
         await Eventually.BecomesAsync(() => kubectl.RunAsync(["apply", "-f", "-"], Job("second")),
-            applied => applied.ExitCode == 0, TimeSpan.FromSeconds(30));
+            applied => applied.ExitCode == 0);
 
         // Not earlier, because a long outage of etcd ends watches.
         await using var watch = kubectl.Start("get", "jobs", "-w", "-o", "name");
-        await watch.WaitForLineAsync("job.batch/second", TimeSpan.FromSeconds(30));
+        await watch.WaitForLineAsync("job.batch/second");
         await group.KillAsync(leader);
         await kubectl.OkWithInputAsync(Job("third"), "apply", "-f", "-");
-        await kubectl.OkAsync("wait", "--for=condition=complete", "job/second", "job/third", "--timeout=60s");
+        await kubectl.OkAsync("wait", "--for=condition=complete", "job/second", "job/third");
 
-        Assert.Equal(survivor, await group.LeaderAsync(TimeSpan.FromSeconds(30)));
-        await watch.WaitForLineAsync("job.batch/third", TimeSpan.FromSeconds(30)); // It outlasted the leader.
+        Assert.Equal(survivor, await group.LeaderAsync());
+        await watch.WaitForLineAsync("job.batch/third"); // It outlasted the leader.
     }
 
     private static string Job(string name) =>

@@ -22,7 +22,7 @@ public sealed class StoreFlagTests
         Assert.Contains(message, rejected.Error);
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task Old_revisions_move_to_an_encrypted_file_and_stay_readable()
     {
         using var scratch = new Scratch();
@@ -35,8 +35,7 @@ public sealed class StoreFlagTests
             written.Add(($"{response["header"]!["revision"]}", value));
         }
 
-        await Eventually.BecomesAsync(async () => (await ReadArchiveAsync()).Length, length => length > 2 << 20,
-            TimeSpan.FromSeconds(30));
+        await Eventually.BecomesAsync(async () => (await ReadArchiveAsync()).Length, length => length > 2 << 20);
 
         Assert.Equal(-1, (await ReadArchiveAsync()).AsSpan().IndexOf("xxxxxxxxxxxxxxxx"u8));
         foreach (var (revision, value) in written)
@@ -53,16 +52,16 @@ public sealed class StoreFlagTests
         }
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task History_is_cut_at_its_size_and_an_election_waits_for_its_timeout_unless_the_leader_has_exited()
     {
-        var deadline = TimeSpan.FromSeconds(60);
+        var latestElection = TimeSpan.FromSeconds(60);
         // The timeout counts from the last heartbeat, which a busy leader may have sent well before the fault.
         var earliestElection = TimeSpan.FromSeconds(3.5);
         using var scratch = new Scratch();
         await using var servers = await ServerGroup.StartAsync(
             scratch, 3, onEtcd: false, "--history-bytes", "16Mi", "--election-timeout", "4s");
-        var leader = await servers.LeaderAsync(deadline);
+        var leader = await servers.LeaderAsync();
         var etcdctl = Etcdctl.Find(servers.EtcdEndpoint((leader + 1) % 3), scratch);
         await etcdctl.OkAsync(["get", "a", "--rev=2"]);
         for (var count = 0; count < 150; count++) await etcdctl.OkAsync(["put", "a", new('x', 125_000)]);
@@ -71,17 +70,17 @@ public sealed class StoreFlagTests
         var clock = Stopwatch.StartNew();
         servers.Server(leader).Pause();
         await UntilServedAsync(etcdctl);
-        Assert.InRange(clock.Elapsed, earliestElection, deadline);
+        Assert.InRange(clock.Elapsed, earliestElection, latestElection);
 
         servers.Server(leader).Resume();
         var formerLeader = Etcdctl.Find(servers.EtcdEndpoint(leader), scratch);
         await UntilServedAsync(formerLeader);
-        await servers.KillAsync(await servers.LeaderAsync(deadline));
+        await servers.KillAsync(await servers.LeaderAsync());
         clock.Restart();
         await UntilServedAsync(formerLeader);
         Assert.InRange(clock.Elapsed, TimeSpan.Zero, earliestElection);
 
         Task UntilServedAsync(Etcdctl client) =>
-            Eventually.BecomesAsync(() => client.RunAsync(["get", "b"]), read => read.ExitCode == 0, deadline);
+            Eventually.BecomesAsync(() => client.RunAsync(["get", "b"]), read => read.ExitCode == 0);
     }
 }

@@ -11,10 +11,10 @@ public sealed class DatabaseSampleTests
     public void The_sample_has_fewer_than_100_lines() =>
         Assert.InRange(File.ReadAllLines(DatabaseScenario.Source).Length, 1, 99);
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public Task Calls_survive_the_restart_of_a_single_server() => RunAsync(serverCount: 1);
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "plugins")]
     public Task Calls_survive_the_loss_of_the_leader_of_three() => RunAsync(serverCount: 3);
@@ -28,27 +28,27 @@ public sealed class DatabaseSampleTests
         File.Copy(DatabaseScenario.Source, scratch["database.cs"]);
         await CommandAsync("plugin", "add", "database.cs", "--env", $"DATABASE_SERVICE={service}");
         await Eventually.BecomesAsync(
-            () => CommandAsync("plugin", "list"), list => list.Contains("waiting for the CRD"), JsonCluster.Timeout);
+            () => CommandAsync("plugin", "list"), list => list.Contains("waiting for the CRD"));
 
-        var leader = await group.LeaderAsync(JsonCluster.Timeout);
+        var leader = await group.LeaderAsync();
         using var cluster = new JsonCluster(group.KubeConfig((leader + 1) % serverCount));
         await scenario.RunAsync(cluster, async () =>
         {
-            Assert.Equal(leader, await group.LeaderAsync(JsonCluster.Timeout));
+            Assert.Equal(leader, await group.LeaderAsync());
             await group.KillAsync(leader);
             if (serverCount == 1)
             {
                 group.Start(leader);
-                await group.Server(leader).WaitForLineAsync("Ready: ", JsonCluster.Timeout);
+                await group.Server(leader).WaitForLineAsync("Ready: ");
             }
-            else await group.LeaderAsync(JsonCluster.Timeout);
+            else await group.LeaderAsync();
         });
 
         // Writes fail in another way until the new process has connected its validator.
         const string First = $"{DatabaseScenario.Databases}/first";
         var rejection = await Eventually.BecomesAsync(
             () => JsonCluster.RejectionOfAsync(cluster.PatchAsync(First, "spec: {sizeGb: 5}")),
-            message => message?.Contains("failed calling webhook") != true, JsonCluster.Timeout);
+            message => message?.Contains("failed calling webhook") != true);
         Assert.Contains("spec.sizeGb: cannot shrink below 10", rejection);
         await cluster.PatchAsync(First, "spec: {sizeGb: 20}");
 
@@ -62,7 +62,7 @@ public sealed class DatabaseSampleTests
         {
             var result = await BinaryProcess.RunAsync(
                 BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
-                [.. arguments, "--kubeconfig", group.KubeConfig(group.IsRunning(0) ? 0 : 1)], 2 * JsonCluster.Timeout);
+                [.. arguments, "--kubeconfig", group.KubeConfig(group.IsRunning(0) ? 0 : 1)]);
             Assert.True(result.ExitCode == 0, result.ToString());
             return result.Output + result.Error;
         }

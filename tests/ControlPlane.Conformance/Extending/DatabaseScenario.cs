@@ -49,14 +49,14 @@ internal sealed class DatabaseScenario : IAsyncDisposable
         // Wait until the kind is served and the plug-in's validator has connected.
         await Eventually.BecomesAsync(
             () => JsonCluster.RejectionOfAsync(CreateAsync(cluster, "probe", "?dryRun=All")),
-            rejection => rejection is null, JsonCluster.Timeout);
+            rejection => rejection is null);
         var first = await CreateAsync(cluster, "first");
         await cluster.UntilAsync($"{Databases}/first", IsReady);
         var uri = await UriAsync(cluster, "first");
 
         Volatile.Write(ref _holdsNext, 1);
         var second = await CreateAsync(cluster, "second");
-        await _held.Task.WaitAsync(JsonCluster.Timeout);
+        await _held.Task.OrTimeoutAsync();
         // Another controller writes fields that the plug-in's records do not declare.
         await cluster.PatchAsync($"{Databases}/second/status", """
             status:

@@ -7,18 +7,16 @@ namespace ControlPlane.Conformance.Extending;
 /// <summary>Operates plug-ins on a cluster of three servers.</summary>
 public sealed class PluginClusterTests : IDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
-
     private readonly Scratch _scratch = new();
     private string _kubeconfig = "";
 
     public void Dispose() => _scratch.Dispose();
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_plugin_has_its_own_identity_and_admits_and_logs_through_every_server()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 3);
-        var leader = await servers.LeaderAsync(Timeout);
+        var leader = await servers.LeaderAsync();
         var follower = (leader + 1) % 3;
         _kubeconfig = servers.KubeConfig(follower);
         File.Copy(Path.Combine(AppContext.BaseDirectory, "gate.cs"), _scratch["gate.cs"]);
@@ -28,7 +26,7 @@ public sealed class PluginClusterTests : IDisposable
         await AdmittedAsync("a", $"{{width: 2, directory: '{_scratch[$"s{leader}/pki"]}'}}");
         Assert.Equal("gray", (await GetAsync("gate", "a"))["spec"]!["color"]!.ToString());
         await Eventually.BecomesAsync(
-            () => ApplyAsync("a", "{width: 1}"), result => result.Error.Contains("must not shrink"), Timeout);
+            () => ApplyAsync("a", "{width: 1}"), result => result.Error.Contains("must not shrink"));
 
         var facts = await FactsAsync("a");
         if (Environment.IsPrivilegedProcess)
@@ -47,10 +45,10 @@ public sealed class PluginClusterTests : IDisposable
 
         await using var follow = BinaryProcess.Start(
             _scratch.DirectoryPath, "plugin", "logs", "-f", "gate", "--kubeconfig", _kubeconfig);
-        await follow.WaitForLineAsync("exited with code 137", Timeout);
+        await follow.WaitForLineAsync("exited with code 137");
         await servers.KillAsync(leader);
         await AdmittedAsync("b", "{width: 1}");
-        await follow.WaitForLineAsync("reconciling b", Timeout);
+        await follow.WaitForLineAsync("reconciling b");
         Assert.Single(follow.Output.Split('\n'), line => line.Contains("exited with code 137"));
         Assert.Matches(@"Validates: +gates\.test\.dev\n", await RunAsync("plugin", "describe", "gate"));
 
@@ -66,15 +64,15 @@ public sealed class PluginClusterTests : IDisposable
         Assert.Equal(1, rejected.ExitCode);
 
         await RunAsync("plugin", "remove", "gate");
-        Assert.Equal(0, await follow.WaitForExitAsync(Timeout));
+        Assert.Equal(0, await follow.WaitForExitAsync());
         await Eventually.BecomesAsync(
             () => RunAsync("get", "secrets,serviceaccounts,clusterroles,clusterrolebindings,"
                 + "validatingwebhookconfigurations,mutatingwebhookconfigurations", "-n", "kube-system"),
-            text => !text.Contains("plugin.gate"), Timeout);
+            text => !text.Contains("plugin.gate"));
         Assert.Equal(0, (await ApplyAsync("a", "{width: 1}")).ExitCode);
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "plugins")]
     public async Task A_plugin_admits_under_dotnet_run_rolls_back_and_gets_a_new_token()
@@ -89,7 +87,7 @@ public sealed class PluginClusterTests : IDisposable
         {
             try
             {
-                await author.WaitForLineAsync("admission is active for Gate", Timeout);
+                await author.WaitForLineAsync("admission is active for Gate");
                 await DefaultsToAsync("gray");
             }
             finally
@@ -117,7 +115,7 @@ public sealed class PluginClusterTests : IDisposable
         Assert.Equal(pid, (await FactsAsync("after"))["pid"]);
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "plugins")]
     public async Task A_new_project_passes_its_test_and_runs_with_a_NuGet_package()
@@ -133,7 +131,7 @@ public sealed class PluginClusterTests : IDisposable
             ["PATH"] =
                 $"{Path.GetDirectoryName(BinaryProcess.BinaryPath)}:{Environment.GetEnvironmentVariable("PATH")}",
         };
-        var tested = await BinaryProcess.RunAsync("dotnet", _scratch["web-page"], fresh, ["test"], Timeout);
+        var tested = await BinaryProcess.RunAsync("dotnet", _scratch["web-page"], fresh, ["test"]);
         Assert.True(tested.ExitCode == 0 && tested.Output.Contains("succeeded: 1"), tested.ToString());
 
         // Any package that this repository has restored, and a project that is not named like its plug-in.
@@ -149,7 +147,7 @@ public sealed class PluginClusterTests : IDisposable
         Assert.Contains("loaded 1024", await PrintsAsync("WebPage installed", "plugin", "logs", "acme-web-page"));
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "plugins")]
     public async Task A_new_framework_passes_its_test_and_renders_every_frame_through_offers()
@@ -159,7 +157,7 @@ public sealed class PluginClusterTests : IDisposable
             0, "--simulated-nodes", "2", "--simulated-capacity", "cpu=1", "--simulated-run-seconds", "1");
         _kubeconfig = servers.KubeConfig(0);
         await RunAsync("plugin", "new", "framework", "--project");
-        var tested = await BinaryProcess.RunAsync("dotnet", _scratch["framework"], null, ["test"], Timeout);
+        var tested = await BinaryProcess.RunAsync("dotnet", _scratch["framework"], null, ["test"]);
         Assert.True(tested.ExitCode == 0 && tested.Output.Contains("succeeded: 1"), tested.ToString());
 
         await RunAsync("plugin", "new", "framework");
@@ -179,7 +177,7 @@ public sealed class PluginClusterTests : IDisposable
         var name = $"g-{Guid.NewGuid():N}";
         return (await ApplyAsync(name, "{width: 1}")).ExitCode != 0 ? null
             : (await GetAsync("gate", name))["spec"]!["color"]?.ToString();
-    }, found => found == color, Timeout);
+    }, found => found == color);
 
     private async Task<Dictionary<string, string>> FactsAsync(string name)
     {
@@ -189,7 +187,7 @@ public sealed class PluginClusterTests : IDisposable
     }
 
     private Task AdmittedAsync(string name, string spec) =>
-        Eventually.BecomesAsync(() => ApplyAsync(name, spec), result => result.ExitCode == 0, Timeout);
+        Eventually.BecomesAsync(() => ApplyAsync(name, spec), result => result.ExitCode == 0);
 
     private Task<Finished> ApplyAsync(string name, string spec) => TryAsync(
         ["apply", "-f", "-"], $"{{apiVersion: test.dev/v1, kind: Gate, metadata: {{name: {name}}}, spec: {spec}}}");
@@ -198,7 +196,7 @@ public sealed class PluginClusterTests : IDisposable
         JsonNode.Parse(await RunAsync("get", resource, name, "-o", "json"))!;
 
     private Task<string> PrintsAsync(string text, params string[] arguments) =>
-        Eventually.BecomesAsync(() => RunAsync(arguments), output => output.Contains(text), Timeout);
+        Eventually.BecomesAsync(() => RunAsync(arguments), output => output.Contains(text));
 
     private async Task<string> RunAsync(params string[] arguments)
     {
@@ -209,5 +207,5 @@ public sealed class PluginClusterTests : IDisposable
 
     private Task<Finished> TryAsync(string[] arguments, string? input) => BinaryProcess.RunAsync(
         BinaryProcess.BinaryPath, _scratch.DirectoryPath,
-        new Dictionary<string, string> { ["KUBECONFIG"] = _kubeconfig }, arguments, Timeout, input);
+        new Dictionary<string, string> { ["KUBECONFIG"] = _kubeconfig }, arguments, input);
 }

@@ -5,9 +5,7 @@ namespace ControlPlane.Conformance.Extending;
 /// <summary>Runs plug-ins on a server, including one that misbehaves in every way.</summary>
 public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_misbehaving_plugin_does_not_affect_the_server_or_other_plugins()
     {
         await RunAsync(null, "plugin", "new", "website");
@@ -30,7 +28,7 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
         await AppearsAsync("Website", "example.dev/v1", "{html: after all}", "last");
     }
 
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     public async Task The_sample_with_external_calls_plans_its_backups()
     {
         File.Copy(Path.Combine(AppContext.BaseDirectory, "nightly-backup.cs"), server.Scratch["nightly-backup.cs"]);
@@ -39,11 +37,11 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
         await ListedAsync("nightly-backup", "Running");
         await ApplyAsync("NightlyBackup", "example.dev/v1", "{target: localhost, folder: /etc}", "etc");
         var job = await Eventually.BecomesAsync(
-            () => RunAsync(null, "get", "cronjobs", "-o", "yaml"), text => text.Contains("name: etc\n"), Timeout);
+            () => RunAsync(null, "get", "cronjobs", "-o", "yaml"), text => text.Contains("name: etc\n"));
         Assert.Contains("schedule: 0 3 * * *", job);
         Assert.Matches(@"value: (127\.0\.0\.1|'?::1'?)\n", job);
         await Eventually.BecomesAsync(() => RunAsync(null, "get", "clusterrole", "view", "-o", "yaml"),
-            text => text.Contains("nightlybackups"), Timeout);
+            text => text.Contains("nightlybackups"));
         await RunAsync(null, "plugin", "remove", "nightly-backup");
     }
 
@@ -59,21 +57,21 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
     {
         var directory = server.Scratch.DirectoryPath;
         var added = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, directory, null,
-            ["plugin", "add", "mischief.cs", "--env", "KEY_FILE=key.txt", "--kubeconfig", server.KubeConfig], Timeout);
+            ["plugin", "add", "mischief.cs", "--env", "KEY_FILE=key.txt", "--kubeconfig", server.KubeConfig]);
         Assert.True(added.ExitCode == 1 && added.Output.Contains("mischief runs revision 3"), $"{added}");
         Assert.Matches(@"(?s)FileNotFoundException.*mischief\.cs:line.*revision 1 was restored", added.Error);
 
         // The previous revision is now the one that crashes.
         await using var killed =
             BinaryProcess.Start(directory, "plugin", "rollback", "mischief", "--kubeconfig", server.KubeConfig);
-        await killed.WaitForLineAsync("now revision 4", Timeout);
+        await killed.WaitForLineAsync("now revision 4");
         killed.KillTree();
         await PrintsAsync("5 (current)", "plugin", "describe", "mischief");
         await AppearsAsync("Mischief", "test.dev/v1", "{deed: Work}", "restored");
     }
 
     private Task PrintsAsync(string text, params string[] arguments) =>
-        Eventually.BecomesAsync(() => RunAsync(null, arguments), output => output.Contains(text), Timeout);
+        Eventually.BecomesAsync(() => RunAsync(null, arguments), output => output.Contains(text));
 
     private async Task DoAsync(string deed, string expected)
     {
@@ -91,29 +89,27 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
     private Task ApplyAsync(string kind, string apiVersion, string spec, string name) => Eventually.BecomesAsync(
         () => BinaryProcess.RunAsync(
             BinaryProcess.BinaryPath, server.Scratch.DirectoryPath, null,
-            ["apply", "-f", "-", "--kubeconfig", server.KubeConfig], Timeout,
+            ["apply", "-f", "-", "--kubeconfig", server.KubeConfig],
             $"{{apiVersion: {apiVersion}, kind: {kind}, metadata: {{name: {name}}}, spec: {spec}}}"),
-        result => result.ExitCode == 0, Timeout);
+        result => result.ExitCode == 0);
 
     /// <summary>Creates an object and waits for the ConfigMap that its plug-in creates for it.</summary>
     private async Task AppearsAsync(string kind, string apiVersion, string spec, string name)
     {
         await ApplyAsync(kind, apiVersion, spec, name);
-        await Eventually.BecomesAsync(
-            () => RunAsync(null, "get", "configmaps"), text => text.Contains($"\n{name} "), Timeout);
+        await Eventually.BecomesAsync(() => RunAsync(null, "get", "configmaps"), text => text.Contains($"\n{name} "));
     }
 
     private Task ListedAsync(string name, string text) => Eventually.BecomesAsync(
         () => RunAsync(null, "plugin", "list"),
         list => list.Split('\n')
-            .Any(line => line.StartsWith(name) && line.Contains(text, StringComparison.OrdinalIgnoreCase)),
-        Timeout);
+            .Any(line => line.StartsWith(name) && line.Contains(text, StringComparison.OrdinalIgnoreCase)));
 
     private async Task<string> RunAsync(string? input, params string[] arguments)
     {
         var result = await BinaryProcess.RunAsync(
             BinaryProcess.BinaryPath, server.Scratch.DirectoryPath,
-            new Dictionary<string, string> { ["KUBECONFIG"] = server.KubeConfig }, arguments, Timeout, input);
+            new Dictionary<string, string> { ["KUBECONFIG"] = server.KubeConfig }, arguments, input);
         Assert.True(result.ExitCode == 0, $"{result}\nThe server said:\n{server.Process.Output}");
         return result.Output;
     }

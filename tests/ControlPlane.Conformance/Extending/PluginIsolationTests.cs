@@ -8,7 +8,7 @@ public sealed class PluginIsolationTests(DevServer server) : IClassFixture<DevSe
 {
     private const string Faults = "/apis/test.dev/v1/namespaces/default/faults";
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "plugins")]
     public async Task Each_bad_object_is_named_in_an_event_and_the_others_go_on()
@@ -16,7 +16,7 @@ public sealed class PluginIsolationTests(DevServer server) : IClassFixture<DevSe
         File.Copy(Path.Combine(AppContext.BaseDirectory, "faults.cs"), server.Scratch["faults.cs"]);
         var added = await BinaryProcess.RunAsync(
             BinaryProcess.BinaryPath, server.Scratch.DirectoryPath, null,
-            ["plugin", "add", "faults.cs", "--kubeconfig", server.KubeConfig], 2 * JsonCluster.Timeout);
+            ["plugin", "add", "faults.cs", "--kubeconfig", server.KubeConfig]);
         Assert.True(added.ExitCode == 0, added.ToString());
         using var cluster = new JsonCluster(server.KubeConfig);
         await cluster.UntilAsync(Faults, list => list is not null);

@@ -5,11 +5,9 @@ namespace ControlPlane.Conformance.Extending;
 /// <summary>The plug-in author's workflow, from scaffolding to a code change.</summary>
 public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
     private readonly int _port = Scratch.FreePorts(1)[0];
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_new_plugin_installs_its_CRD_and_reloads_on_code_changes()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "the site mounts its page, which needs root");
@@ -17,7 +15,7 @@ public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
         Assert.SkipUnless(File.Exists("/usr/bin/curl"), "curl is not installed");
         var directory = Path.Combine(server.Scratch.DirectoryPath, "author");
         var written = await BinaryProcess.RunAsync(
-            BinaryProcess.BinaryPath, directory, null, ["plugin", "new", "website"], Timeout);
+            BinaryProcess.BinaryPath, directory, null, ["plugin", "new", "website"]);
         Assert.Contains("website.cs written", written.Output);
         var environment = new Dictionary<string, string>
         {
@@ -29,7 +27,7 @@ public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
         await using var plugin = BinaryProcess.Start("dotnet", directory, environment, ["watch", "run", "website.cs"]);
         try
         {
-            await plugin.WaitForLineAsync("Website installed; watching", Timeout);
+            await plugin.WaitForLineAsync("Website installed; watching");
 
             var site = "{apiVersion: example.dev/v1, kind: Website, metadata: {name: hello}, "
                 + $"spec: {{html: Good day, port: {_port}}} }}";
@@ -48,21 +46,19 @@ public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
         }
 
         await RunAsync(null, "plugin", "add", Path.Combine(directory, "website.cs"));
-        await Eventually.BecomesAsync(
-            () => RunAsync(null, "plugin", "list"), list => list.Contains("Running"), Timeout);
+        await Eventually.BecomesAsync(() => RunAsync(null, "plugin", "list"), list => list.Contains("Running"));
     }
 
     private Task<string> PageAsync(string wanted) => Eventually.BecomesAsync(
         async () => (await BinaryProcess.RunAsync(
             "curl", server.Scratch.DirectoryPath, null, ["-s", "--noproxy", "*", $"http://127.0.0.1:{_port}"])).Output,
-        text => text.Contains(wanted), Timeout);
+        text => text.Contains(wanted));
 
     private async Task<string> RunAsync(string? input, params string[] arguments)
     {
         var result = await BinaryProcess.RunAsync(
             BinaryProcess.BinaryPath, server.Scratch.DirectoryPath, null, [.. arguments,
-                "--kubeconfig", server.KubeConfig],
-            Timeout, input);
+                "--kubeconfig", server.KubeConfig], input);
         Assert.True(result.ExitCode == 0, $"{result}\nThe server said:\n{server.Process.Output}");
         return result.Output;
     }

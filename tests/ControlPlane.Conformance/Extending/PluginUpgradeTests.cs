@@ -13,8 +13,6 @@ public sealed class PluginUpgradeTests : IDisposable
     private const string Apps = "/apis/test.dev/v1/namespaces/default/apps";
     private const string Core = "/api/v1/namespaces/default";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
-
     private readonly Scratch _scratch = new();
     private string _kubeconfig = "";
     private int _buildCount;
@@ -23,13 +21,13 @@ public sealed class PluginUpgradeTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task Plugins_of_two_releases_keep_each_others_children_through_upgrade_rollback_and_election()
     {
         var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_cc3501df");
         Assert.SkipWhen(released is null, "RELEASE_BINARY_cc3501df is not set; run .ci/long plugins");
         await using var servers = await ServerGroup.StartAsync(_scratch, 3);
-        var leader = await servers.LeaderAsync(Timeout);
+        var leader = await servers.LeaderAsync();
         _kubeconfig = servers.KubeConfig((leader + 1) % 3);
         using var cluster = new JsonCluster(_kubeconfig);
         Succeeded(await AddAsync(released, "storage", []));
@@ -96,7 +94,7 @@ public sealed class PluginUpgradeTests : IDisposable
         }
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Plugins_of_two_releases_that_declare_the_same_child_stop_writing_it()
     {
         var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_cc3501df");
@@ -115,7 +113,7 @@ public sealed class PluginUpgradeTests : IDisposable
             && annotations.ContainsKey("controlplane.dev/owned-fields"));
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_harmful_schema_needs_force_and_its_objects_can_then_be_corrected_and_deleted()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 1);
@@ -135,14 +133,13 @@ public sealed class PluginUpgradeTests : IDisposable
         Assert.Contains("app.test.dev/a -n default: spec.size: Invalid value", rejected.Error);
         Assert.Contains("2 (current)", await RunAsync("plugin", "describe", "storage"));
         await RunAsync("plugin", "rollback", "storage", "--force");
-        await Eventually.BecomesAsync(
-            () => RunAsync("get", "events"), events => events.Contains("ReconcileFailed"), Timeout);
+        await Eventually.BecomesAsync(() => RunAsync("get", "events"), events => events.Contains("ReconcileFailed"));
         await cluster.DeleteAsync($"{Apps}/a");
         await AdmittedAsync(() => cluster.PatchAsync($"{Apps}/a", "{spec: {size: 2}}"));
         await cluster.UntilAsync($"{Apps}/a", app => app is null);
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_plugin_starts_with_a_large_cache_and_names_the_cache_that_exceeds_its_heap()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 1);
@@ -167,8 +164,7 @@ public sealed class PluginUpgradeTests : IDisposable
         await DescribedAsync(@"Heap: +[\d.]+ MiB of 100 MiB\n(.|\n)*secrets \(app\): 0 cached");
 
         Task<string> DescribedAsync(string pattern) => Eventually.BecomesAsync(
-            () => RunAsync("plugin", "describe", "settings"),
-            description => Regex.IsMatch(description, pattern), Timeout);
+            () => RunAsync("plugin", "describe", "settings"), description => Regex.IsMatch(description, pattern));
     }
 
     private static Finished Succeeded(Finished result)
@@ -182,7 +178,7 @@ public sealed class PluginUpgradeTests : IDisposable
 
     // A write is rejected until the plug-in has installed its schema and connected for admission.
     private static Task AdmittedAsync(Func<Task> write) =>
-        Eventually.BecomesAsync(() => JsonCluster.RejectionOfAsync(write()), rejection => rejection is null, Timeout);
+        Eventually.BecomesAsync(() => JsonCluster.RejectionOfAsync(write()), rejection => rejection is null);
 
     private async Task<Finished> AddAsync(
         string binary, string plugin, (string Old, string New)[] edits, params string[] flags)
@@ -205,5 +201,5 @@ public sealed class PluginUpgradeTests : IDisposable
             ["KUBECONFIG"] = _kubeconfig,
             ["NUGET_PACKAGES"] = _scratch[binary == Current ? "packages" : "released-packages"],
         },
-        arguments, Timeout);
+        arguments);
 }

@@ -37,13 +37,11 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
         print(f"rank {rank} has learned {model.module.weight.item():.2f}")
         """;
 
-    private static readonly TimeSpan Timeout = ResearchCluster.Timeout;
-
     private readonly ResearchCluster _cluster = new(output) { Pool = new MachinePool { NodeGracePeriod = "30s" } };
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "jobs")]
     public async Task PyTorch_trains_on_two_nodes_and_resumes_after_a_preemption()
@@ -63,9 +61,9 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
         _cluster.Write("model/ddp.py", Training);
         await using var client = _cluster.Start("controlplane job run --name ddp --from pytorch --nodes 2 --gpus 1 "
             + "--volume checkpoints:/checkpoints -- torchrun ddp.py");
-        await client.WaitForLineAsync("checkpoint saved", Timeout);
+        await client.WaitForLineAsync("checkpoint saved");
         await _cluster.PreemptAsync(await _cluster.RunningTaskAsync("ddp", 1));
-        var exitCode = await client.WaitForExitAsync(Timeout);
+        var exitCode = await client.WaitForExitAsync();
         output.WriteLine(client.Output);
         Assert.Equal(0, exitCode);
         Assert.Equal(2, Regex.Count(client.Output, "starts at step 50"));
@@ -74,7 +72,7 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Equal(2, Regex.Count(client.Output, @"has learned 3\.00"));
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "jobs")]
     public async Task An_edit_beside_500_MB_of_dependencies_starts_no_build_and_stores_under_1_MiB()
@@ -92,9 +90,9 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
             _cluster.Write("model/train.py", $"import large; print('edit {edit}')");
             var clock = Stopwatch.StartNew();
             await using var client = _cluster.Start("controlplane job run -- python train.py");
-            await client.WaitForLineAsync($"edit {edit}", Timeout);
+            await client.WaitForLineAsync($"edit {edit}");
             output.WriteLine($"first output after {clock.ElapsedMilliseconds} ms; {BlobBytes() - before} bytes added");
-            Assert.Equal(0, await client.WaitForExitAsync(Timeout));
+            Assert.Equal(0, await client.WaitForExitAsync());
             Assert.DoesNotContain("build:", client.Output);
         }
 
@@ -104,7 +102,7 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
             .GetFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "jobs")]
     public async Task Tasks_wait_at_the_limit_of_results_and_run_again_once_a_lost_node_is_fenced()
@@ -116,17 +114,17 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("twice this node's limit", flood.Error);
         await _cluster.RunAsync($"{run} --name large -- sh -c 'head -c 9M /dev/urandom >/output/a'");
         await using var small = _cluster.Start($"{run} --name small --array 4,6 -- sh -c 'id -u >/output/a'");
-        await small.WaitForLineAsync("have reached this node's limit", Timeout);
+        await small.WaitForLineAsync("have reached this node's limit");
         await _cluster.RunAsync("controlplane job fetch large; controlplane job delete large");
         Assert.Equal(9 << 20, new FileInfo(_cluster.Scratch["model/results/large/0/a"]).Length);
-        Assert.Equal(0, await small.WaitForExitAsync(Timeout));
+        Assert.Equal(0, await small.WaitForExitAsync());
 
         await using var client = _cluster.Start(
             $"{run} --name long --volume images:/data -- sh -c 'until [ -e /data/go ]; do sleep 1; done'");
         Assert.Equal("machine-1", (await _cluster.RunningTaskAsync("long", 0)).Text("spec", "nodeName"));
         await _cluster.Admin.PatchAsync("/api/v1/nodes/machine-2", "spec: {unschedulable: false}");
         _cluster.Pool.CutPower("machine-1");
-        await client.WaitForLineAsync("node machine-1 does not respond; task 0 waits", Timeout);
+        await client.WaitForLineAsync("node machine-1 does not respond; task 0 waits");
         _cluster.Write("images/go", "");
         Assert.Contains("fences or deletes it", (await _cluster.RunAsync("controlplane job list")).Output);
         Assert.Contains("cannot fetch tasks 4,6", (await _cluster.RunAsync("controlplane job fetch small", 1)).Error);
@@ -134,7 +132,7 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
 
         await _cluster.Admin.PatchAsync("/api/v1/nodes/machine-1",
             "spec: {taints: [{key: node.kubernetes.io/out-of-service, effect: NoExecute}]}");
-        Assert.Equal(0, await client.WaitForExitAsync(Timeout));
+        Assert.Equal(0, await client.WaitForExitAsync());
         var again = await _cluster.RunAsync("controlplane job retry small; controlplane job fetch small");
         Assert.Contains("Fetched 2 of 2", again.Output);
     }

@@ -46,14 +46,12 @@ public sealed class JobGuideTests(ITestOutputHelper output) : IAsyncDisposable
             time.sleep(0.2)
         """;
 
-    private static readonly TimeSpan Timeout = ResearchCluster.Timeout;
-
     private readonly ResearchCluster _cluster = new(output);
     private readonly Queue<string> _blocks = new(ResearchCluster.GuideBlocks("sh"));
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task A_researcher_follows_the_guide_through_bugs_a_preemption_and_an_election()
     {
         _cluster.Pool.ServerCount = 3;
@@ -112,9 +110,9 @@ public sealed class JobGuideTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Equal("$(USER)$$ t", bug.Output.Trim());
 
         await using var client = _cluster.Start($"{run} --name endless -- sh -c 'echo started; sleep 1000'");
-        await client.WaitForLineAsync("started", Timeout);
+        await client.WaitForLineAsync("started");
         client.Terminate();
-        Assert.Equal(130, await client.WaitForExitAsync(Timeout));
+        Assert.Equal(130, await client.WaitForExitAsync());
         Assert.Contains("job endless goes on", client.Output);
         var canceled = await _cluster.RunAsync("controlplane job cancel endless; controlplane job list");
         Assert.Matches("endless +ann +Canceled", canceled.Output);
@@ -125,11 +123,11 @@ public sealed class JobGuideTests(ITestOutputHelper output) : IAsyncDisposable
         _cluster.Write("model/sweep.py", Sweep);
         Assert.Contains("of 12 GPUs", (await _cluster.RunAsync(_blocks.Dequeue())).Error);
         await using var follower = _cluster.Start("controlplane job logs -f lr");
-        await follower.WaitForLineAsync("| item 0", Timeout);
+        await follower.WaitForLineAsync("| item 0");
         await _cluster.PreemptAsync(await _cluster.RunningTaskAsync("lr", 0));
         _cluster.Pool.Servers[await _cluster.Pool.LeaderAsync()].KillHard();
         _cluster.Write("images/go", "");
-        Assert.Equal(3, await follower.WaitForExitAsync(Timeout));
+        Assert.Equal(3, await follower.WaitForExitAsync());
         output.WriteLine(Regex.Replace(follower.Output, @".*\| item.*\n", ""));
         Assert.Contains("Job lr failed: tasks 17,58,140\n", follower.Output);
         Assert.Equal(Enumerable.Range(0, 200), ItemsIn(follower.Output).Distinct());
@@ -153,7 +151,7 @@ public sealed class JobGuideTests(ITestOutputHelper output) : IAsyncDisposable
     private async Task RunGangAsync()
     {
         await using var client = _cluster.Start(_blocks.Dequeue());
-        await client.WaitForLineAsync("rank 0 of 2 has 2 processes", Timeout);
+        await client.WaitForLineAsync("rank 0 of 2 has 2 processes");
         var master = await _cluster.RunningTaskAsync("ddp", 0);
         var worker = await _cluster.RunningTaskAsync("ddp", 1);
         Assert.NotEqual(master.Text("spec", "nodeName"), worker.Text("spec", "nodeName"));
@@ -162,7 +160,7 @@ public sealed class JobGuideTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("timed out", outsider.Output);
 
         _cluster.Write("checkpoints/crash", "");
-        Assert.Equal(5, await client.WaitForExitAsync(Timeout));
+        Assert.Equal(5, await client.WaitForExitAsync());
         _cluster.Write("checkpoints/finish", "");
         Assert.Equal(2, Regex.Count((await _cluster.RunAsync("controlplane job retry ddp")).Output, "rank . of 2"));
     }
@@ -172,13 +170,13 @@ public sealed class JobGuideTests(ITestOutputHelper output) : IAsyncDisposable
         var port = Scratch.FreePorts(1)[0];
         var command = _blocks.Dequeue().Replace("8888", $"{port}:8888");
         await using var shell = _cluster.Start($"script -qefc '{command}' /dev/null");
-        await shell.WaitForLineAsync("press Enter", Timeout);
+        await shell.WaitForLineAsync("press Enter");
         shell.WriteLine("python -m http.server --bind 127.0.0.1 8888 &");
-        await shell.WaitForLineAsync("Serving HTTP", Timeout);
+        await shell.WaitForLineAsync("Serving HTTP");
         var page = await _cluster.RunAsync($"curl -sS --noproxy '*' http://127.0.0.1:{port}/requirements.txt");
         Assert.Equal("trainer", page.Output.Trim());
         shell.WriteLine("kill %1; exit 4");
-        Assert.Equal(4, await shell.WaitForExitAsync(Timeout));
+        Assert.Equal(4, await shell.WaitForExitAsync());
     }
 
     private string Read(string result) => File.ReadAllText(_cluster.Scratch[$"model/results/{result}"]);

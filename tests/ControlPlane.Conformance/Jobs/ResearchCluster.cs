@@ -16,8 +16,6 @@ namespace ControlPlane.Conformance.Jobs;
 /// </summary>
 internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposable
 {
-    public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
-
     private readonly List<TestDevicePlugin> _plugins = [];
     private readonly Dictionary<string, string> _environment = [];
 
@@ -113,7 +111,7 @@ internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposab
     /// <summary>Runs a script as the user, in the directory <c>model</c>.</summary>
     public async Task<Finished> RunAsync(string script, int exitCode = 0)
     {
-        var result = await BinaryProcess.RunAsync("sh", Scratch["model"], _environment, ["-ec", script], Timeout);
+        var result = await BinaryProcess.RunAsync("sh", Scratch["model"], _environment, ["-ec", script]);
         output.WriteLine($"{DateTime.UtcNow:T} {script}: {result}");
         Assert.Equal(exitCode, result.ExitCode);
         return result;

@@ -9,7 +9,7 @@ public sealed class AcmeTests(ITestOutputHelper output)
     private const string Ingresses = "/apis/networking.k8s.io/v1/namespaces/default/ingresses";
     private const string Events = "/api/v1/namespaces/default/events";
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Two_proxies_get_and_renew_certificates_across_an_election_and_a_failed_validation()
     {
         await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "60s" };
@@ -55,7 +55,7 @@ public sealed class AcmeTests(ITestOutputHelper output)
 
         async Task<string?> NewSerialAsync(string host, string? old) => (await Eventually.BecomesAsync(
             () => Task.WhenAll(ca.SerialAsync(Proxy(1, 443), host), ca.SerialAsync(Proxy(2, 443), host)),
-            both => both[0] is { } serial && serial != old && serial == both[1], JsonCluster.Timeout))[0];
+            both => both[0] is { } serial && serial != old && serial == both[1]))[0];
     }
 
     private static async Task<string> GetAsync(IPEndPoint proxy, string host)

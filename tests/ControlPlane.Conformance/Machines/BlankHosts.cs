@@ -12,9 +12,6 @@ internal sealed class BlankHosts : IAsyncDisposable
     private const string Shell = "unset CONTROLPLANE_RUNTIME CONTROLPLANE_KUBELET_DIR KUBECONFIG http_proxy "
         + "https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY; export PATH=/run/bin:$PATH; cd /run/home; exec 2>&1";
 
-    // Longer than the timeout of a deploy, so that the command reports its own error.
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(6);
-
     private readonly List<BinaryProcess> _hosts = [];
     private BinaryProcess? _switch;
 
@@ -30,14 +27,14 @@ internal sealed class BlankHosts : IAsyncDisposable
         }
 
         _switch = Start("--net", "sh", "-ec", "ip link add name switch up type bridge; echo booted; sleep infinity");
-        await _switch.WaitForLineAsync("booted", Timeout);
+        await _switch.WaitForLineAsync("booted");
         for (var number = 1; number <= count; number++)
         {
             var host = Start("--net", "--uts", "--pid", "--fork", "--mount-proc", "--kill-child",
                 "sh", "-e", $"{AppContext.BaseDirectory}/Machines/blank-host.sh", $"host-{number}",
                 BinaryProcess.BinaryPath);
             _hosts.Add(host);
-            await host.WaitForLineAsync("booted", Timeout);
+            await host.WaitForLineAsync("booted");
             var plugged = await RunAsync("nsenter", $"--net=/proc/{_switch.Id}/ns/net", "sh", "-ec",
                 $"ip link add port{number} up master switch type veth peer name eth0 netns {host.Id}");
             Assert.True(plugged.ExitCode == 0, $"{plugged}");
@@ -135,7 +132,7 @@ internal sealed class BlankHosts : IAsyncDisposable
     public async Task DestroyAsync(int number)
     {
         _hosts[number - 1].KillTree();
-        await _hosts[number - 1].WaitForExitAsync(Timeout);
+        await _hosts[number - 1].WaitForExitAsync();
     }
 
     public async Task<string> LogsAsync() => string.Concat(await Task.WhenAll(_hosts.Select(
@@ -146,14 +143,14 @@ internal sealed class BlankHosts : IAsyncDisposable
         foreach (var process in _hosts.Append(_switch).OfType<BinaryProcess>())
         {
             process.KillTree();
-            await process.WaitForExitAsync(Timeout);
+            await process.WaitForExitAsync();
             await process.DisposeAsync();
         }
 
         // A cgroup is busy until the kernel has ended all processes of its PID namespace.
         const string removal =
             "for own in $(cat *.cgroups); do [ ! -d $own ] || find $own -type d -delete || exit; done";
-        await Eventually.BecomesAsync(() => RunAsync("sh", "-c", removal), result => result.ExitCode == 0, Timeout);
+        await Eventually.BecomesAsync(() => RunAsync("sh", "-c", removal), result => result.ExitCode == 0);
         Scratch.Dispose();
     }
 
@@ -168,5 +165,5 @@ internal sealed class BlankHosts : IAsyncDisposable
         BinaryProcess.Start("unshare", Scratch.DirectoryPath, null, arguments);
 
     private Task<Finished> RunAsync(string program, params string[] arguments) =>
-        BinaryProcess.RunAsync(program, Scratch.DirectoryPath, null, arguments, Timeout);
+        BinaryProcess.RunAsync(program, Scratch.DirectoryPath, null, arguments);
 }

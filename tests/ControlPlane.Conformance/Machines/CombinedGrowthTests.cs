@@ -25,7 +25,7 @@ public sealed class CombinedGrowthTests(ITestOutputHelper output) : IAsyncDispos
     public static TheoryData<string> OtherKinds =>
         [.. Growth.Plan.Items("combined").Select(LabelOf).Except(["WorkflowRun"])];
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public Task A_WorkflowRun_with_all_its_lists_and_strings_at_their_largest_takes_bounded_memory() =>
         GrowAsync("WorkflowRun");
 

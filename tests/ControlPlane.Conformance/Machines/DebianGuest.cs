@@ -11,9 +11,6 @@ internal sealed class DebianGuest : IAsyncDisposable
     /// <summary>Its address on the link with the default route, which is not its first link.</summary>
     public const string Address = "10.0.2.15";
 
-    /// <summary>The time for one command. The CPU is emulated, and over ten times slower than this host's.</summary>
-    public static readonly TimeSpan Timeout = TimeSpan.FromMinutes(8);
-
     private const string BootId = "cat /proc/sys/kernel/random/boot_id";
 
     private readonly string? _image = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_GUEST");
@@ -39,6 +36,9 @@ internal sealed class DebianGuest : IAsyncDisposable
     public async Task StartAsync(string? tap = null)
     {
         Assert.SkipWhen(_image is null, "the guest's disk is missing; run .ci/long guest");
+
+        // The CPU is emulated, and over ten times slower than this host's.
+        TestTimeout.RaiseTo(TimeSpan.FromMinutes(15));
         var forwards = _ports.Zip([22, 80, 6443], (outer, inner) => $"hostfwd=tcp:127.0.0.1:{outer}-{Address}:{inner}");
         string[] thirdLink = tap is null ? []
             : ["-nic", $"tap,model=virtio-net-pci,ifname={tap},script=no,downscript=no"];
@@ -89,8 +89,8 @@ internal sealed class DebianGuest : IAsyncDisposable
     }
 
     private Task<Finished> UntilBootedAsync(string earlierBootId) => Eventually.BecomesAsync(
-        () => TryAsync(BootId), result => result.ExitCode == 0 && result.Output != earlierBootId, Timeout);
+        () => TryAsync(BootId), result => result.ExitCode == 0 && result.Output != earlierBootId);
 
     private Task<Finished> RunAsync(string program, string[] arguments) =>
-        BinaryProcess.RunAsync(program, Scratch.DirectoryPath, null, arguments, Timeout);
+        BinaryProcess.RunAsync(program, Scratch.DirectoryPath, null, arguments);
 }

@@ -19,7 +19,7 @@ public sealed class DevicePluginTests(ITestOutputHelper output) : IAsyncDisposab
         await _pool.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task Gpus_are_packed_kept_across_a_restart_and_reused_beside_a_plugin_that_hangs()
     {
         await StartAsync("standard-paths");
@@ -56,7 +56,7 @@ public sealed class DevicePluginTests(ITestOutputHelper output) : IAsyncDisposab
             "wait", $"node/{Machine}", $@"--for=jsonpath={{.status.allocatable.nvidia\.com/gpu}}={count}");
     }
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task On_containerd_a_failed_allocation_is_retried_and_a_cdi_device_is_added()
     {
         Assert.SkipWhen(TestImage.FindBinary("containerd") is null, "containerd is not installed");
@@ -93,7 +93,7 @@ public sealed class DevicePluginTests(ITestOutputHelper output) : IAsyncDisposab
         };
         await CreateAsync("cuda", limit);
         var description = await Eventually.BecomesAsync(() => _kubectl.OkAsync("describe", "pod", "cuda"),
-            text => text.Contains("FailedAllocateDevices"), TimeSpan.FromSeconds(60));
+            text => text.Contains("FailedAllocateDevices"));
         Assert.Matches("(?s)Status: +Pending.*FailedAllocateDevices.*--runtime oci", description);
     }
 

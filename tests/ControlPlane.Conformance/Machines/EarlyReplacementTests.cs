@@ -10,7 +10,7 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
 {
     private const string Pods = "/api/v1/namespaces/default/pods";
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("FeatureOn", "early-replacement")]
     public async Task Pods_are_replaced_within_15_seconds_of_each_cut_link_unless_a_server_reaches_their_node()
     {
@@ -66,7 +66,7 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
                 .Items("items")];
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task An_agent_restart_a_lost_leader_a_short_hang_and_a_mass_partition_keep_the_original_pods()
     {
         await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "24s" };
@@ -106,7 +106,7 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
                 .Select(pod => pod.Text("metadata", "uid"))];
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task An_agent_has_one_connection_and_does_not_look_lost_when_its_server_is_paused_or_killed()
     {
         await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "16s" };
@@ -159,7 +159,7 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
             var words = (await pool.OnAsync(machine, "ss -Htn state established")).Split();
             return pool.ApiPorts.Values
                 .SelectMany(port => words.Where(word => word.Split(':')[^1] == $"{port}"), (port, _) => port).ToList();
-        }, ports => ports is [var only] && only != except, JsonCluster.Timeout))[0];
+        }, ports => ports is [var only] && only != except))[0];
 
     // That outlasts the rounds in which the leader would taint the node.
     private static async Task UntilRenewedTwiceAsync(JsonCluster cluster, string node)

@@ -9,7 +9,7 @@ public sealed class FastRecoveryTests(ITestOutputHelper output)
 {
     private const string Deployments = "/apis/apps/v1/namespaces/default/deployments";
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     [Trait("FeatureOff", "fast-recovery"), Trait("FeatureOn", "fast-recovery")]
     [Trait("FeatureOff", "early-replacement")]
     public async Task A_new_cluster_replaces_the_stateless_pod_of_a_dead_host_within_a_minute()

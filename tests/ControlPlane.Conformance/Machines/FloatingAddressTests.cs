@@ -15,7 +15,7 @@ public sealed class FloatingAddressTests(ITestOutputHelper output) : RentedHosts
 
     private static readonly int[] Servers = [1, 2, 3];
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "hosts")]
     public async Task One_address_serves_the_API_load_balancers_and_the_ingress_from_a_healthy_host()
@@ -125,5 +125,5 @@ public sealed class FloatingAddressTests(ITestOutputHelper output) : RentedHosts
     {
         var addresses = await Task.WhenAll(Servers.Select(host => Hosts.OkAsync(host, "ip address")));
         return Servers.Where(host => addresses[host - 1].Contains($"{Address}/32")).ToList();
-    }, isWanted, JsonCluster.Timeout);
+    }, isWanted);
 }

@@ -27,7 +27,7 @@ public sealed class FullDiskTests(ITestOutputHelper output) : ShopHosts(output, 
                 volumeMounts: [{name: data, mountPath: /data}]
         """;
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task An_only_server_restarts_on_a_disk_that_a_pod_has_filled_and_the_guide_frees_it()
     {
         await Hosts.StartAsync(1);

@@ -20,7 +20,7 @@ public sealed class GatewayApiTests(ITestOutputHelper output) : RentedHosts(outp
         ["TLSRoute"] = "tlsroutes",
     };
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "gateway")]
     public async Task Traefik_routes_by_a_header_and_writes_the_status()

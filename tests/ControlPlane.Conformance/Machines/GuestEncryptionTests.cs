@@ -12,7 +12,7 @@ public sealed class GuestEncryptionTests(ITestOutputHelper output) : RentedHosts
 
     private string _hostPod = "";
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "guest")]
     public async Task The_kernels_WireGuard_encrypts_after_a_join_a_reboot_and_a_switch_over()
@@ -48,7 +48,7 @@ public sealed class GuestEncryptionTests(ITestOutputHelper output) : RentedHosts
         await guest.CopyAsync(BinaryProcess.BinaryPath, "controlplane");
         await guest.CopyAsync(Hosts.PathOn(1, "/run/home/token"), "token");
         var joined = await guest.OkAsync(
-            "./controlplane setup --join https://10.0.0.1:6443 --token-file token --timeout 6m");
+            $"./controlplane setup --join https://10.0.0.1:6443 --token-file token {TestTimeout.Flag}");
         Assert.Contains("Ready: guest", joined);
     }
 
@@ -59,8 +59,7 @@ public sealed class GuestEncryptionTests(ITestOutputHelper output) : RentedHosts
 
         // A shutdown deletes the node's pods.
         await CreatePodAsync("web-guest", "guest", "controlplane.internal/default/tools:1");
-        var row = await UntilAsync(
-            1, $"{Admin}controlplane get pod web-guest -o wide", @"1/1 +Running.*10\.244\.", DebianGuest.Timeout);
+        var row = await UntilAsync(1, $"{Admin}controlplane get pod web-guest -o wide", @"1/1 +Running.*10\.244\.");
         var guestPod = Regex.Match(row, @"10\.244\.\d+\.\d+").Value;
         await UntilAsync(guest, InPod(Fetch(_hostPod)), Marker);
         await UntilAsync(1, InPod(Fetch(guestPod)), Marker);
@@ -73,5 +72,5 @@ public sealed class GuestEncryptionTests(ITestOutputHelper output) : RentedHosts
     }
 
     private static Task<string> UntilAsync(DebianGuest guest, string script, string text) => Eventually.BecomesAsync(
-        async () => (await guest.TryAsync(script)).Output, printed => printed.Contains(text), DebianGuest.Timeout);
+        async () => (await guest.TryAsync(script)).Output, printed => printed.Contains(text));
 }

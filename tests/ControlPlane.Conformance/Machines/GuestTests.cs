@@ -38,7 +38,7 @@ public sealed class GuestTests(ITestOutputHelper output) : IAsyncDisposable
         await _guest.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 2400)]
+    [SlowFact(Timeout = TestTimeout.LongestTestMs)]
     [Trait("Suite", "Long")]
     [Trait("Part", "guest")]
     public async Task A_debian_host_is_set_up_serves_an_app_through_a_firewall_and_a_reboot_and_is_left_clean()
@@ -87,12 +87,12 @@ public sealed class GuestTests(ITestOutputHelper output) : IAsyncDisposable
         BusyBoxImage.Build().Save(_guest.Scratch["base.tar"], "tools:1");
         await _guest.CopyAsync(_guest.Scratch["base.tar"], "base.tar");
         await _guest.CopyAsync($"{AppContext.BaseDirectory}/Machines/guest.yaml", "pods.yaml");
-        Assert.Contains("Released v1", await RunAsync("""
+        Assert.Contains("Released v1", await RunAsync($$$"""
             mkdir shop
             echo Hello > shop/index.html
             echo 'web: busybox httpd -f -p $PORT' > shop/Procfile
             echo 'processes: {web: {drain: 3s}}' > shop/Appfile.yaml
-            controlplane deploy shop --from ./base.tar --host shop.test --timeout 7m
+            controlplane deploy shop --from ./base.tar --host shop.test {{{TestTimeout.Flag}}}
             """));
         await UntilServingAsync();
         await RunAsync("""
@@ -186,7 +186,7 @@ public sealed class GuestTests(ITestOutputHelper output) : IAsyncDisposable
         string[] request = ["-sm", "10", "--noproxy", "*", "-H", "Host: shop.test", $"127.0.0.1:{_guest.HttpPort}"];
         await Eventually.BecomesAsync(
             () => BinaryProcess.RunAsync("curl", _guest.Scratch.DirectoryPath, null, request),
-            response => response.Output == "Hello\n", DebianGuest.Timeout);
+            response => response.Output == "Hello\n");
     }
 
     private Task<string> UntilInPodAsync(string script, string pattern) =>
@@ -197,8 +197,8 @@ public sealed class GuestTests(ITestOutputHelper output) : IAsyncDisposable
     /// <summary>Repeats a command of kubectl until its output matches, and returns that.</summary>
     private async Task<string> UntilAsync(string[] arguments, string pattern)
     {
-        var result = await Eventually.BecomesAsync(() => _kubectl!.RunAsync(arguments, null, DebianGuest.Timeout),
-            one => Regex.IsMatch(one.Output, pattern), DebianGuest.Timeout);
+        var result = await Eventually.BecomesAsync(() => _kubectl!.RunAsync(arguments, null),
+            one => Regex.IsMatch(one.Output, pattern));
         output.WriteLine($"$ kubectl {string.Join(' ', arguments)}\n{result.Output}");
         return result.Output;
     }

@@ -5,7 +5,7 @@ public sealed class HostAddressTests(ITestOutputHelper output) : RentedHosts(out
 {
     private const string Public = "198.51.100.1";
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task An_only_server_moves_to_its_private_link_and_opens_its_API_on_request()
     {
         await Hosts.StartAsync(2);
@@ -29,7 +29,7 @@ public sealed class HostAddressTests(ITestOutputHelper output) : RentedHosts(out
         await UntilAsync(2, $"{Alice} get pods", "^NAME.*\nweb-1");
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "hosts")]
     public async Task Hosts_behind_NAT_serve_a_laptop_and_keep_their_data_at_new_addresses()
@@ -63,7 +63,7 @@ public sealed class HostAddressTests(ITestOutputHelper output) : RentedHosts(out
         await AssertIngressAtAsync("10.0.0.11");
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "hosts")]
     public async Task A_kubeconfig_outlives_the_addresses_of_all_three_servers()

@@ -14,8 +14,6 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
     private const string ListSecrets = $"curl -s --cacert {Mount}/ca.crt "
         + $"-H \"Authorization: Bearer $(cat {Mount}/token)\" https://kubernetes.default.svc/api/v1/secrets";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(180);
-
     private readonly MachinePool _pool = new();
     private Kubectl? _kubectl;
 
@@ -33,7 +31,7 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
         await _pool.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "in-cluster-clients")]
     public async Task Kube_scheduler_and_Prometheus_keep_working_after_their_first_tokens_expire()
@@ -51,7 +49,7 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
         ]));
         await _kubectl.OkAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "Machines", "in-cluster.yaml"));
         await ScheduleAsync("before");
-        await Eventually.BecomesAsync(() => QueryAsync("up"), up => up == "1", Deadline);
+        await Eventually.BecomesAsync(() => QueryAsync("up"), up => up == "1");
         Assert.Contains("cannot list resource",
             await _kubectl.OkAsync("exec", "prometheus", "-c", "shell", "--", "sh", "-c", ListSecrets));
         output.WriteLine("both clients work with their first tokens");
@@ -59,10 +57,13 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
         string[] pods = ["scheduler", "prometheus"];
         var first = await Task.WhenAll(
             pods.Select(pod => _kubectl.OkAsync("exec", pod, "--", "cat", $"{Mount}/token")));
+
+        // A token is valid for ten minutes.
+        TestTimeout.RaiseTo(TimeSpan.FromMinutes(15));
         foreach (var token in first)
         {
             await Eventually.BecomesAsync(() => RunAsync($"get --raw /api --token {token}"),
-                response => response.Contains("expired"), TimeSpan.FromMinutes(11));
+                response => response.Contains("expired"));
         }
 
         await ScheduleAsync("after");
@@ -71,13 +72,13 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
         await _kubectl.OkWithInputAsync("""
             {apiVersion: v1, kind: Node, metadata: {name: new}, status: {addresses: [{type: Hostname, address: new}]}}
             """, "create", "-f", "-");
-        await Eventually.BecomesAsync(() => QueryAsync("sum(up)"), up => up == "2", Deadline);
+        await Eventually.BecomesAsync(() => QueryAsync("sum(up)"), up => up == "2");
         Assert.Equal("1", await QueryAsync("min(min_over_time(up%5B3m%5D))"));
         Assert.Equal("0 0 0", await _kubectl.OkAsync(
             ["get", "pods", .. pods, "-o", "jsonpath={.items[*].status.containerStatuses[*].restartCount}"]));
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "in-cluster-clients")]
     public async Task A_container_under_containerd_authenticates_with_its_default_token()
@@ -90,7 +91,7 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
             """--overrides={"spec":{"securityContext":{"runAsUser":101}}}""", "--command", "--", "sh", "-c",
             $"until {ListSecrets}; do sleep 1; done; echo; sleep 1000");
         await Eventually.BecomesAsync(() => RunAsync("logs client"),
-            log => log.Contains("system:serviceaccount:default:default"), Deadline);
+            log => log.Contains("system:serviceaccount:default:default"));
     }
 
     private static TarEntry EntryOf(string binary) =>
@@ -104,7 +105,7 @@ public sealed class InClusterClientTests(ITestOutputHelper output) : IAsyncDispo
     {
         await _kubectl!.OkAsync("run", pod, "--image=tools", """--overrides={"spec":{"schedulerName":"second"}}""");
         await Eventually.BecomesAsync(() => RunAsync($"get pod {pod} -o jsonpath={{.spec.nodeName}}"),
-            node => node == "machine-1", Deadline);
+            node => node == "machine-1");
     }
 
     /// <returns>The first value, or the response if it has none.</returns>

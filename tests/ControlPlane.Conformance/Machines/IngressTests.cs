@@ -36,7 +36,7 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
         await _pool.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("FeatureOff", "ingress"), Trait("FeatureOn", "ingress")]
     [Trait("FeatureOff", "load-balancer"), Trait("FeatureOn", "load-balancer")]
     public async Task An_ingress_and_a_load_balancer_reach_pods_on_another_host()
@@ -121,17 +121,17 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
         found.Items("status", "loadBalancer", "ingress").Select(one => one.Text("ip")).SequenceEqual(expected));
 
     private Task UntilGetAsync(string address, string? expected) => Eventually.BecomesAsync(
-        () => GetAsync(address, timeoutSeconds: 1), body => body == expected, TimeSpan.FromSeconds(30));
+        () => GetAsync(address, attemptTimeout: TimeSpan.FromSeconds(1)), body => body == expected);
 
     /// <returns>The body, or null if the connection fails.</returns>
-    private async Task<string?> GetAsync(string address, int timeoutSeconds = 30)
+    private async Task<string?> GetAsync(string address, TimeSpan? attemptTimeout = null)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, $"http://{address}");
         request.Headers.Host = "web.test";
         try
         {
             using var response =
-                await _http.SendAsync(request, Token).WaitAsync(TimeSpan.FromSeconds(timeoutSeconds), Token);
+                await _http.SendAsync(request, Token).WaitAsync(attemptTimeout ?? TestTimeout.Value, Token);
             return await response.Content.ReadAsStringAsync(Token);
         }
         catch (Exception failure) when (failure is HttpRequestException or TimeoutException)

@@ -25,23 +25,23 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
         return _teams.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public Task The_largest_network_objects_of_one_team_do_not_stop_another() => GrowAsync("network");
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public Task The_largest_pods_of_one_team_do_not_stop_another() => GrowAsync("pods");
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "growth")]
     public Task The_largest_apps_of_one_team_do_not_stop_another() => GrowAsync("apps");
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "growth")]
     public Task The_largest_jobs_of_one_team_do_not_stop_another() => GrowAsync("jobs");
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public Task The_largest_other_objects_of_one_team_do_not_stop_another() => GrowAsync("others");
 
     private async Task GrowAsync(string kinds)
@@ -206,5 +206,5 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
         {
             return $"{address}: {error.Message}";
         }
-    }, body => body == "version 1\n", JsonCluster.Timeout);
+    }, body => body == "version 1\n");
 }

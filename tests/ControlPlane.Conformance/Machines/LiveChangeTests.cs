@@ -23,7 +23,7 @@ public sealed class LiveChangeTests : IAsyncDisposable
         await _pool.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Each_mutable_field_of_a_running_pod_and_of_a_Service_takes_effect()
     {
         _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
@@ -76,7 +76,7 @@ public sealed class LiveChangeTests : IAsyncDisposable
         await KubectlAsync("debug a -c debug --image localhost/tools:1 --image-pull-policy Never --target web "
             + "-- cat /proc/1/comm");
         await Eventually.BecomesAsync(() => _kubectl.RunAsync("-n", "live", "logs", "a", "-c", "debug"),
-            log => log.Output == "nginx\n", JsonCluster.Timeout);
+            log => log.Output == "nginx\n");
     }
 
     // Pod a responds with "one" and pod b with "two".
@@ -199,8 +199,7 @@ public sealed class LiveChangeTests : IAsyncDisposable
             await _kubectl.OkWithInputAsync(line, "-n", "live", "attach", "-i", "reader");
         }
 
-        await Eventually.BecomesAsync(
-            () => KubectlAsync("logs reader"), log => log == "first\nsecond\n", JsonCluster.Timeout);
+        await Eventually.BecomesAsync(() => KubectlAsync("logs reader"), log => log == "first\nsecond\n");
     }
 
     private async Task UseExtendedResourceAndEphemeralVolumeAsync()
@@ -271,11 +270,11 @@ public sealed class LiveChangeTests : IAsyncDisposable
     private Task<Finished> UntilPrintsAsync(string pod, string script, params string[] anyOf) =>
         Eventually.BecomesAsync(
             () => _kubectl.RunAsync("-n", "live", "exec", pod, "-c", "shell", "--", "sh", "-c", script),
-            result => anyOf.Contains(result.Output), JsonCluster.Timeout);
+            result => anyOf.Contains(result.Output));
 
     private Task<string> UntilRespondsAsync(string target, string expected) => Eventually.BecomesAsync(
         () => _pool.OnAsync("machine-2", $"curl -s -m 1 --noproxy '*' {target} || echo closed"),
-        output => output.Trim() == expected, JsonCluster.Timeout);
+        output => output.Trim() == expected);
 
     private Task<string> KubectlAsync(string command) => _kubectl.OkAsync(["-n", "live", .. command.Split(' ')]);
 

@@ -8,14 +8,12 @@ namespace ControlPlane.Conformance.Machines;
 /// <summary>What finished pods and their logs cost a node.</summary>
 public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
     private readonly MachinePool _pool = new() { NodeGracePeriod = "300s" };
     private Kubectl _kubectl = null!;
 
     public ValueTask DisposeAsync() => _pool.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "logs")]
     [Trait("FeatureOff", "log-retention"), Trait("FeatureOn", "log-retention")]
@@ -43,13 +41,13 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
         Assert.DoesNotContain("disk-pressure", await _kubectl.OkAsync("get", "nodes", "-o=jsonpath={..taints}"));
 
         await RunAsync("feature disable log-retention");
-        await Eventually.BecomesAsync(() => _pool.OnAsync("machine-1", "ls history"), names => names == "", Timeout);
+        await Eventually.BecomesAsync(() => _pool.OnAsync("machine-1", "ls history"), names => names == "");
         await RunJobAsync("default", "later", "echo present");
         Assert.Contains("| present", await RunAsync("logs job/later --all"));
         Assert.Equal("", await _pool.OnAsync("machine-1", "ls history"));
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "logs")]
     public async Task A_search_of_a_gigabyte_has_bounded_memory_can_be_canceled_and_delays_no_pod()
@@ -70,11 +68,11 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
         // A string outside ASCII is the slowest to search for.
         var searches = Enumerable.Range(0, 8).Select(_ => BinaryProcess.Start(
             _pool.Scratch.DirectoryPath, "logs", "big", "--grep", "ошибка", "--kubeconfig", _pool.KubeConfig)).ToList();
-        await Eventually.BecomesAsync(OpenLogsAsync, count => count >= 8, Timeout);
+        await Eventually.BecomesAsync(OpenLogsAsync, count => count >= 8);
         var busyStart = await TimeAsync(() => RunJobAsync("default", "busy", "true"));
         Assert.DoesNotContain(searches, search => search.HasExited);
         searches.ForEach(search => search.KillHard());
-        await Eventually.BecomesAsync(OpenLogsAsync, count => count == 0, TimeSpan.FromSeconds(5));
+        await Eventually.BecomesAsync(OpenLogsAsync, count => count == 0);
         foreach (var search in searches) await search.DisposeAsync();
 
         var growth = await PeakMebibytesAsync() - before;
@@ -110,7 +108,7 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
         await _pool.OnAsync("machine-1", "kill -9 $(cat agent.pid)");
         await Eventually.BecomesAsync(
             () => _kubectl.OkAsync("get", "--raw", $"{HistoryQuery.Path}?namespace=default&owner=Pod/big&tailLines=1"),
-            lines => lines.Contains("orders"), Timeout);
+            lines => lines.Contains("orders"));
         return start;
     }
 
@@ -145,13 +143,13 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
                     volumeMounts: [{name: scratch, mountPath: /scratch}]
             """, TestContext.Current.CancellationToken);
         await _kubectl.OkAsync("create", "-f", _pool.Scratch["job.yaml"]);
-        await _kubectl.OkAsync("wait", "--for=condition=Complete", $"job/{name}", "-n", team, "--timeout=55s");
+        await _kubectl.OkAsync("wait", "--for=condition=Complete", $"job/{name}", "-n", team);
     }
 
     private async Task<string> RunAsync(string command)
     {
         var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _pool.Scratch.DirectoryPath, null,
-            [.. command.Split(' '), "--kubeconfig", _pool.KubeConfig], Timeout);
+            [.. command.Split(' '), "--kubeconfig", _pool.KubeConfig]);
         Assert.True(result.ExitCode == 0, $"{command}: {result}");
         return result.Output + result.Error;
     }

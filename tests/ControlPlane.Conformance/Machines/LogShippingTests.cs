@@ -22,7 +22,7 @@ public sealed class LogShippingTests
         spec: {containers: [{name: main, image: tools, command: [sleep, "1000"]}]}
         """;
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task A_host_process_does_not_see_the_standard_directories_of_another_agent()
     {
         const string paths = "/var/log/pods /var/log/containers /var/lib/kubelet";
@@ -37,7 +37,7 @@ public sealed class LogShippingTests
             await kubectl.OkAsync("exec", "-n", "kube-public", "peek", "--", "sh", "-c", $"find {paths} -name x"));
     }
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task Rsyslog_ships_each_line_once_with_its_labels_across_an_agent_restart_and_a_rotation()
     {
         Assert.SkipWhen(TestImage.FindBinary("rsyslogd") is null, "rsyslog-kubernetes is not installed");

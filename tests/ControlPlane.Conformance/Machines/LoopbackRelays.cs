@@ -39,7 +39,7 @@ internal sealed class LoopbackRelays(BlankHosts hosts) : IAsyncDisposable
     {
         var relay = BinaryProcess.Start("socat", hosts.Scratch.DirectoryPath, null, ["-d", "-d", from, to]);
         _relays.Add(relay);
-        await relay.WaitForLineAsync("listening on", JsonCluster.Timeout);
+        await relay.WaitForLineAsync("listening on");
     }
 
     // It ends with its host.

@@ -14,7 +14,6 @@ namespace ControlPlane.Conformance.Machines;
 /// </summary>
 internal sealed class MachinePool : IAsyncDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
     private static readonly string[] UnshareFlags = ["--net", "--pid", "--fork", "--mount-proc", "--kill-child"];
 
     private readonly int _port = Scratch.FreePorts(1)[0];
@@ -75,7 +74,7 @@ internal sealed class MachinePool : IAsyncDisposable
         RegistryAddress = mirror;
         await StartServersAsync(host);
         foreach (var (index, kind) in kinds.Index()) await AddMachineAsync(index + 1, kind, host, mirror);
-        foreach (var machine in _machines.Values) await machine.WaitForLineAsync("Ready: ", Timeout);
+        foreach (var machine in _machines.Values) await machine.WaitForLineAsync("Ready: ");
     }
 
     /// <summary>Runs a script in a machine's directory.</summary>
@@ -96,11 +95,11 @@ internal sealed class MachinePool : IAsyncDisposable
     public async Task BootAsync(int number, string kind)
     {
         var name = $"machine-{number}";
-        await _machines[name].WaitForExitAsync(Timeout);
+        await _machines[name].WaitForExitAsync();
         await _machines[name].DisposeAsync();
         await RunAsync("ip", ["link", "delete", $"{Switch}-{number}"]);
         await AddMachineAsync(number, kind, AddressOf(254), RegistryAddress);
-        await _machines[name].WaitForLineAsync("Ready: ", Timeout);
+        await _machines[name].WaitForLineAsync("Ready: ");
     }
 
     /// <summary>Signals the process that restarts a machine's agent.</summary>
@@ -122,7 +121,7 @@ internal sealed class MachinePool : IAsyncDisposable
         foreach (var machine in _machines.Values)
         {
             machine.KillTree();
-            await machine.WaitForExitAsync(Timeout);
+            await machine.WaitForExitAsync();
             await machine.DisposeAsync();
         }
 
@@ -154,7 +153,7 @@ internal sealed class MachinePool : IAsyncDisposable
                 BinaryProcess.BinaryPath, Scratch.DirectoryPath, ServerEnvironment, command.Split(' ')));
         }
 
-        foreach (var server in Servers.Values) await server.WaitForLineAsync("Ready: ", Timeout);
+        foreach (var server in Servers.Values) await server.WaitForLineAsync("Ready: ");
     }
 
     private async Task AddMachineAsync(int number, string kind, string host, string mirror)
@@ -170,7 +169,7 @@ internal sealed class MachinePool : IAsyncDisposable
                 --server https://{host}:{_port} --token-file server/join-token
             """]);
         _machines[name] = machine;
-        await machine.WaitForLineAsync("waits for its cable", Timeout);
+        await machine.WaitForLineAsync("waits for its cable");
         await ShellAsync($"ip link add {Switch}-{number} type veth peer name eth0 netns {machine.Id};"
             + $"ip link set {Switch}-{number} master {Switch} up");
         machine.WriteLine("");
@@ -195,7 +194,7 @@ internal sealed class MachinePool : IAsyncDisposable
     }
 
     private Task<Finished> RunAsync(string program, string[] arguments) =>
-        BinaryProcess.RunAsync(program, Scratch.DirectoryPath, null, arguments, Timeout);
+        BinaryProcess.RunAsync(program, Scratch.DirectoryPath, null, arguments);
 
     private async Task ShellAsync(string script)
     {

@@ -22,11 +22,11 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
         await _pool.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("FeatureOff", "network-policy"), Trait("FeatureOn", "network-policy")]
     public Task Connections_match_the_model_under_random_policies() => RunAsync("usual", seed: 1, rounds: 15);
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "runtimes")]
     public Task Connections_match_the_model_with_containerd_too() => RunAsync("containerd", seed: 2, rounds: 60);
@@ -170,7 +170,7 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
             from usesService in (bool[])[false, true]
             where !usesService || source.Namespace is not null && protocol == "TCP" && port == target.WebPort
             select new PolicyFlow(source, target, protocol, port, usesService)).ToList();
-        await Eventually.BecomesAsync(() => MismatchesAsync(flows), text => text == "", TimeSpan.FromSeconds(40));
+        await Eventually.BecomesAsync(() => MismatchesAsync(flows), text => text == "");
         _allowedCount += flows.Count(_model.Allows);
         _deniedCount += flows.Count(flow => !_model.Allows(flow));
     }
@@ -196,7 +196,7 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
         {
             _endpoints.ForEach(endpoint => endpoint.Respond());
             return Task.FromResult(++polls);
-        }, count => count >= (allowed.IsCompleted ? 2 : 3), JsonCluster.Timeout);
+        }, count => count >= (allowed.IsCompleted ? 2 : 3));
 
         var wrong = attempts.Where(one => one.Reply.IsCompletedSuccessfully != _model.Allows(one.Flow))
             .Select(one => $"should be {(_model.Allows(one.Flow) ? "allowed" : "denied")}: {one.Flow}").ToList();

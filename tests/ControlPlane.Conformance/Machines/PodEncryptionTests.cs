@@ -11,7 +11,7 @@ public sealed class PodEncryptionTests(ITestOutputHelper output) : RentedHosts(o
 
     private string _first = "", _second = "";
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Hosts_with_only_public_addresses_encrypt_pod_traffic()
     {
         await StartAsync();
@@ -38,7 +38,7 @@ public sealed class PodEncryptionTests(ITestOutputHelper output) : RentedHosts(o
         Assert.Contains(Unreachable, await Hosts.OkAsync(2, InPod(Fetch(_first))));
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "hosts")]
     public async Task Traffic_is_encrypted_after_a_switch_over_and_a_cold_start_and_never_falls_back()

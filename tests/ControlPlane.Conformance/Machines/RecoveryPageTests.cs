@@ -5,9 +5,7 @@ namespace ControlPlane.Conformance.Machines;
 [Trait("Part", "recovery")]
 public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(output, "docs/operations/recovery.md")
 {
-    private static readonly TimeSpan ArchiveTimeout = TimeSpan.FromMinutes(4);
-
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     public async Task An_app_keeps_its_data_while_a_host_is_down_gone_or_full_and_without_a_majority()
     {
         await StartAsync(serverCount: 3);
@@ -31,7 +29,7 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         await AssertDataAsync();
     }
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     public async Task An_app_recovers_from_a_bad_release_deleted_data_leaks_and_the_loss_of_everything()
     {
         await StartAsync(serverCount: 1);
@@ -125,6 +123,6 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         var isArchived = $"select last_archived_wal >= '{segment.Trim()}' from pg_stat_archiver";
         await UntilAsync(1, $"{Admin}{Sql} \"{isArchived}\"", "^t");
         var waiting = $"find /data -name '{segment.Trim()}.gz'; echo shipped";
-        await UntilAsync(1, $"{Admin}kubectl exec shop-postgres-0 -- sh -c \"{waiting}\"", "^shipped", ArchiveTimeout);
+        await UntilAsync(1, $"{Admin}kubectl exec shop-postgres-0 -- sh -c \"{waiting}\"", "^shipped");
     }
 }

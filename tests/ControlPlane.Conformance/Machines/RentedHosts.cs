@@ -13,8 +13,6 @@ public abstract class RentedHosts(ITestOutputHelper output) : IAsyncDisposable
     protected const string Agent = "controlplane-agent.service", Server = "controlplane-server.service";
     protected const string Marker = "a-page-of-a-tenant", Unreachable = "unreachable";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
-
     private readonly Stack<IAsyncDisposable> _services = [];
 
     private protected BlankHosts Hosts { get; } = new();
@@ -65,9 +63,9 @@ public abstract class RentedHosts(ITestOutputHelper output) : IAsyncDisposable
         return await Hosts.OkAsync(host, $"controlplane setup --join https://{server}:6443 --token-file token {flags}");
     }
 
-    protected Task<string> UntilAsync(int host, string script, string pattern, TimeSpan? timeout = null) =>
+    protected Task<string> UntilAsync(int host, string script, string pattern) =>
         Eventually.BecomesAsync(() => Hosts.OkAsync(host, $"set +e\n{script}\ntrue"),
-            printed => Regex.IsMatch(printed, pattern), timeout ?? Timeout);
+            printed => Regex.IsMatch(printed, pattern));
 
     /// <summary>Creates a pod that serves <see cref="Marker"/>.</summary>
     protected Task<string> CreatePodAsync(string name, string node, string image) =>

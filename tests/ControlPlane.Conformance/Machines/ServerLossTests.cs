@@ -7,7 +7,7 @@ public sealed class ServerLossTests
 {
     private const string Endpoints = "/api/v1/namespaces/default/endpoints/kubernetes";
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Old_and_new_pods_reach_the_api_without_the_server_that_their_agent_was_given()
     {
         await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "40s" };
@@ -55,11 +55,11 @@ public sealed class ServerLossTests
         {
             var path = pool.Scratch[$"out/{pod}.{step}"];
             return await Eventually.BecomesAsync(() => Task.FromResult(
-                File.Exists(path) ? File.ReadAllText(path).Trim() : ""), text => text != "", JsonCluster.Timeout);
+                File.Exists(path) ? File.ReadAllText(path).Trim() : ""), text => text != "");
         }
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task On_an_external_etcd_a_dead_server_leaves_the_endpoints_and_returns()
     {
         Assert.SkipWhen(EtcdServer.Binary is null, "etcd is not on the PATH");

@@ -3,7 +3,7 @@ namespace ControlPlane.Conformance.Machines;
 /// <summary><c>setup --restore</c>, on a new host that has the lost one's name.</summary>
 public sealed class SetupRestoreTests(ITestOutputHelper output) : RentedHosts(output)
 {
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     public async Task A_restore_can_be_repeated_and_never_replaces_a_cluster()
     {
         await Hosts.StartAsync(2);

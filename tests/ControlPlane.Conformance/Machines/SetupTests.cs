@@ -42,8 +42,6 @@ public sealed class SetupTests(ITestOutputHelper output) : IAsyncDisposable
               containers: [{name: web, image: none.invalid/none, command: [sh, -c, 'trap "" TERM; exec sleep 7777']}]
         """;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
-
     private readonly BlankHosts _hosts = new();
 
     private static string Join => Manual("Add a host", 1);
@@ -54,7 +52,7 @@ public sealed class SetupTests(ITestOutputHelper output) : IAsyncDisposable
         await _hosts.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Three_hosts_become_three_servers_with_one_command_each_also_if_one_is_interrupted()
     {
         await _hosts.StartAsync(3);
@@ -80,7 +78,7 @@ public sealed class SetupTests(ITestOutputHelper output) : IAsyncDisposable
         await _hosts.OkAsync(1, $"{Admin}controlplane apply -f - <<END\n{Ingress}\nEND");
         await Eventually.BecomesAsync(
             () => _hosts.OkAsync(3, "curl -sm 5 -o /dev/null -w '%{http_code}' -H 'Host: web.test' 10.0.0.2 || true"),
-            code => code == "503", Timeout);
+            code => code == "503");
         await ShutDownAndBootAsync();
     }
 
@@ -159,7 +157,7 @@ public sealed class SetupTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Matches("(?s)Saved a snapshot.*Moved the leader.*Restarting the server.*Restarting the agent", upgrade);
         Assert.Equal("earlier\n", await _hosts.OkAsync(leader, "cat /var/lib/controlplane/*.snapshot.previous"));
         const string compare = "for id in $(cat /run/*.pid); do cmp /proc/$id/exe *-x64 && echo same; done; true";
-        await Eventually.BecomesAsync(() => _hosts.OkAsync(leader, compare), found => found == "same\nsame\n", Timeout);
+        await Eventually.BecomesAsync(() => _hosts.OkAsync(leader, compare), found => found == "same\nsame\n");
     }
 
     private async Task RemoveAndRejoinAsNodeAsync()
@@ -190,7 +188,7 @@ public sealed class SetupTests(ITestOutputHelper output) : IAsyncDisposable
         const string restore = "controlplane uninstall; rm token /var/log/*agent*.log; controlplane setup";
         Assert.Contains("Ready: host-3 is a node", await _hosts.OkAsync(3, restore));
         await Eventually.BecomesAsync(
-            () => _hosts.OkAsync(3, "cat /var/log/*agent*.log"), log => log.Contains("Ready: node host-3"), Timeout);
+            () => _hosts.OkAsync(3, "cat /var/log/*agent*.log"), log => log.Contains("Ready: node host-3"));
     }
 
     private async Task ShutDownAndBootAsync()
@@ -200,22 +198,22 @@ public sealed class SetupTests(ITestOutputHelper output) : IAsyncDisposable
 
         // The node was tainted while its agent was uninstalled.
         await Eventually.BecomesAsync(() => _hosts.OkAsync(1, $"{Admin}controlplane get node host-3 -o json"),
-            node => !node.Contains("\"effect\""), Timeout);
+            node => !node.Contains("\"effect\""));
         await _hosts.OkAsync(1, $"{Admin}controlplane apply -f - <<'END'\n{Deployment}\nEND");
         await Eventually.BecomesAsync(
-            () => _hosts.OkAsync(1, listPods), pods => Regex.IsMatch(pods, "1/1 +Running.*host-3"), Timeout);
-        await Eventually.BecomesAsync(() => _hosts.OkAsync(3, findProcess), found => found != "", Timeout);
+            () => _hosts.OkAsync(1, listPods), pods => Regex.IsMatch(pods, "1/1 +Running.*host-3"));
+        await Eventually.BecomesAsync(() => _hosts.OkAsync(3, findProcess), found => found != "");
         var process = await _hosts.OkAsync(3, findProcess);
         Assert.Equal(process, await _hosts.OkAsync(3, $"rm /var/log/*.log; systemctl restart {Agent}; {findProcess}"));
         await Eventually.BecomesAsync(
-            () => _hosts.OkAsync(3, "cat /var/log/*.log 2>&- || true"), log => log.Contains("Ready: node"), Timeout);
+            () => _hosts.OkAsync(3, "cat /var/log/*.log 2>&- || true"), log => log.Contains("Ready: node"));
 
         Assert.Equal("", await _hosts.OkAsync(3, $"touch /run/shutdown; systemctl stop {Agent}; {findProcess}"));
         Assert.DoesNotContain("host-3", await _hosts.OkAsync(1, listPods));
         Assert.Matches("host-3 +NotReady", await _hosts.OkAsync(1, $"{Admin}controlplane get nodes"));
         await _hosts.OkAsync(3, $"rm /run/shutdown; systemctl start {Agent}");
         await Eventually.BecomesAsync(() => _hosts.OkAsync(1, $"{listPods}; controlplane get nodes"),
-            found => Regex.IsMatch(found, "(?s)1/1 +Running.*host-3 +Ready"), Timeout);
+            found => Regex.IsMatch(found, "(?s)1/1 +Running.*host-3 +Ready"));
     }
 
     private Task<string> IngressNodesAsync() =>

@@ -13,8 +13,6 @@ public sealed class SharedClusterTests : IAsyncDisposable
     private const string Admin = "export KUBECONFIG=/var/lib/controlplane/server/kubeconfig\n";
     private const string Name = "shop.example.com";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(3);
-
     private readonly ITestOutputHelper _output;
     private readonly BlankHosts _hosts = new();
     private readonly LoopbackRelays _relays;
@@ -36,7 +34,7 @@ public sealed class SharedClusterTests : IAsyncDisposable
         await _hosts.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "tutorial")]
     public async Task Three_empty_hosts_get_an_app_with_a_database_and_a_second_team()
@@ -64,7 +62,7 @@ public sealed class SharedClusterTests : IAsyncDisposable
         await Eventually.UntilAsync(
             () => Directory.GetFiles(backups, "*.age", SearchOption.AllDirectories).Any(
                 file => file.Contains("postgres")),
-            () => "the database has no backup", Timeout);
+            () => "the database has no backup");
 
         await RunAsync(_blocks.Dequeue());
         Assert.Contains("job.batch/report condition met", await RunAsync(_blocks.Dequeue()));
@@ -72,7 +70,7 @@ public sealed class SharedClusterTests : IAsyncDisposable
         // This host's compiler server cannot see the files of another.
         await RunAsync($"export UseSharedCompilation=false\n{_blocks.Dequeue()}");
         await Eventually.BecomesAsync(
-            () => RunAsync("kubectl get crd -o name"), kinds => kinds.Contains("websites.example.dev"), Timeout);
+            () => RunAsync("kubectl get crd -o name"), kinds => kinds.Contains("websites.example.dev"));
         Assert.Contains("https://10.0.0.1:8443/#", await RunAsync(_blocks.Dequeue()));
         Assert.Contains("<html", await RunAsync("curl -sfk https://10.0.0.1:8443/"));
         await AssertClosedAsync(outsider: 4);
@@ -132,7 +130,7 @@ public sealed class SharedClusterTests : IAsyncDisposable
         Assert.Equal(3, Regex.Count(pods, @"shop-postgres\S+ +1/1 +Running"));
 
         var secure = new IPEndPoint(IPAddress.Loopback, await _relays.ExposeAsync(3, 443));
-        await Eventually.BecomesAsync(() => ca.SerialAsync(secure, Name), serial => serial is not null, Timeout);
+        await Eventually.BecomesAsync(() => ca.SerialAsync(secure, Name), serial => serial is not null);
         Assert.StartsWith("postgres", await RunAsync($"curl -sk --connect-to ::10.0.0.3: https://{Name}/"));
     }
 

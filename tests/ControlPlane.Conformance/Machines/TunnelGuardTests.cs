@@ -6,11 +6,9 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
     private const string Node = "10.0.0.1", Public = "198.51.100.1", Unassigned = "10.244.200.5";
     private const string Doctor = $"{Admin}controlplane doctor";
 
-    private static readonly TimeSpan RepairTime = TimeSpan.FromSeconds(10);
-
     private string _first = "", _second = "";
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Only_nodes_reach_pods_and_the_agent_restores_what_others_remove()
     {
         await Hosts.StartAsync(3);
@@ -92,11 +90,11 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
         foreach (var removal in removals)
         {
             await Hosts.OkAsync(1, removal);
-            await UntilAsync(2, InPod(Fetch(_first)), Marker, RepairTime);
+            await UntilAsync(2, InPod(Fetch(_first)), Marker);
         }
 
         await Hosts.OkAsync(1, "nft flush ruleset");
-        await UntilAsync(1, "nft list ruleset", "tunnel-guard", RepairTime);
+        await UntilAsync(1, "nft list ruleset", "tunnel-guard");
         await UntilAsync(1, $"{Admin}controlplane get events -A", "NetworkRestored.*the rules for Services");
     }
 
@@ -119,9 +117,9 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
             systemctl start {Agent}
             """);
         await UntilAsync(1, "nft list ruleset", "tunnel-guard");
-        await UntilAsync(2, InPod(Fetch(_first)), Unreachable, RepairTime);
+        await UntilAsync(2, InPod(Fetch(_first)), Unreachable);
         await Hosts.OkAsync(1, "nft flush ruleset");
-        await UntilAsync(2, InPod(Fetch(_first)), Unreachable, RepairTime);
+        await UntilAsync(2, InPod(Fetch(_first)), Unreachable);
         await AssertPrivateAsync();
     }
 }

@@ -15,7 +15,7 @@ public sealed class TunnelUpgradeTests(ITestOutputHelper output) : RentedHosts(o
 
     private string _first = "", _second = "";
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "hosts")]
     public async Task An_upgrade_locks_out_only_strangers_and_a_rollback_nobody()

@@ -13,8 +13,6 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     private const string ExposeStores =
         "expose service store --name=any --type=NodePort -o jsonpath={.spec.ports[0].nodePort}";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
-
     // The time stated in the README. A Service needs only the first 8 seconds, after which the node is marked
     // unreachable.
     private static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(20);
@@ -34,7 +32,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await _pool.DisposeAsync();
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Services_resolve_across_hosts_and_survive_the_loss_of_one()
     {
         await StartAsync(TestImage.FindBinary("iptables-nft") is null ? "usual" : "firewall", "usual", "usual");
@@ -42,13 +40,13 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await DeployAsync();
         await KeepNamesAndDisksAsync();
         await UntilAsync("logs from-machine", "store-0.store");
-        await TypeAsync("wait --for=condition=complete job/fetch --timeout=80s");
+        await TypeAsync("wait --for=condition=complete job/fetch");
         Assert.Equal("version 1\n", await TypeAsync("logs job/fetch -c fetch"));
         await ReachIntoPodsAsync();
         await LoseMachineAsync();
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Every_kubectl_from_1_27_on_can_exec_attach_and_forward_ports()
     {
         var programs = await Task.WhenAll(Enumerable.Range(27, 7)
@@ -58,7 +56,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         foreach (var kubectl in programs) await ReachIntoPodsAsync(kubectl, "store-0");
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_host_with_containerd_joins_and_its_containers_survive_agent_and_containerd_restarts()
     {
         Assert.SkipUnless(TestImage.FindBinary("containerd") is not null && File.Exists("/usr/lib/cni/ptp"),
@@ -86,10 +84,10 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await TypeAsync("delete daemonsets,statefulsets,jobs,pods --all --grace-period=1");
         await Eventually.BecomesAsync(
             () => _pool.OnAsync("machine-1", "ls pods; ctr -n k8s.io containers list -q && echo nothing else"),
-            left => left == "nothing else\n", Timeout);
+            left => left == "nothing else\n");
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_host_without_nf_tables_and_disk_joins_and_reports_what_it_lacks()
     {
         Assert.SkipWhen(TestImage.FindBinary("python3") is null, "python3 is not installed");
@@ -106,7 +104,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await UntilClientSeesAsync(CountBackends, "2\n");
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task Hosts_without_networking_root_or_containerd_report_it()
     {
         _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
@@ -124,7 +122,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await UntilAsync("get events", "its images (tools). This agent cannot run images: it was started without");
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "rolling-update")]
     public async Task A_rolling_update_with_custom_CIDRs_drops_no_requests()
@@ -141,13 +139,13 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
         await using var load = _kubectl.Start("exec", _client, "--", "sh", "-c",
             "until [ -e /stop ]; do curl -sSfm 20 -H 'Connection: close' 'web/?[1-20]' 2>&1; done; echo stopped");
-        await load.WaitForLineAsync("version 1", Timeout);
+        await load.WaitForLineAsync("version 1");
         await TypeAsync("set image deployment/web nginx=nginx:2");
         await TypeAsync("rollout status deployment/web");
         await Eventually.BecomesAsync(() => TypeAsync("get pods -l app=web -o name"),
-            pods => pods.Count(letter => letter == '\n') == 3, Timeout);
+            pods => pods.Count(letter => letter == '\n') == 3);
         await _kubectl.OkAsync("exec", _client, "--", "sh", "-c", ": > /stop");
-        await load.WaitForLineAsync("stopped", Timeout);
+        await load.WaitForLineAsync("stopped");
         var lines = load.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
         output.WriteLine($"{lines.Length - 1} requests");
         Assert.Equal(["version 1", "version 2", "stopped"], lines.Distinct());
@@ -176,7 +174,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await TypeAsync("expose deployment web --port=80");
         await TypeAsync("rollout status deployment/web");
         await UntilClientSeesAsync("curl -sm 5 web", "version 1\n");
-        await Eventually.BecomesAsync(() => TypeAsync("logs -l app=web"), log => log.Contains("GET / "), Timeout);
+        await Eventually.BecomesAsync(() => TypeAsync("logs -l app=web"), log => log.Contains("GET / "));
         await TypeAsync("scale deployment web --replicas=4");
         await TypeAsync("set image deployment/web nginx=nginx:2");
         await TypeAsync("rollout status deployment/web");
@@ -213,9 +211,9 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         // Attach replays nothing, so keep printing while the output is being connected.
         debug.WriteLine(
             "for i in 1 2 3; do echo $(cat /proc/1/comm) serves $(curl -s localhost); sleep 1; done; exit");
-        await debug.WaitForLineAsync($"nginx serves {store}.store", Timeout);
+        await debug.WaitForLineAsync($"nginx serves {store}.store");
         await using var forward = kubectl.Start("port-forward", store, ":80");
-        var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:", Timeout);
+        var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:");
         Assert.StartsWith(store, await FetchAsync(line.Split(' ')[2]));
     }
 
@@ -223,7 +221,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     {
         await using var terminal = kubectl.StartAtTerminal(command);
         terminal.WriteLine("test -t 0 && echo terminal $((6 * 7)); exit");
-        await terminal.WaitForLineAsync("terminal 42", Timeout);
+        await terminal.WaitForLineAsync("terminal 42");
     }
 
     private async Task LoseMachineAsync()
@@ -239,7 +237,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
             wholeAfter = clock.Elapsed;
             return _kubectl.RunAsync("exec", _client, "--", "sh", "-c",
                 "for i in $(seq 40); do curl -sm 1 any >/dev/null || exit; done; echo all");
-        }, run => run.Output == "all\n", Timeout);
+        }, run => run.Output == "all\n");
         Assert.InRange(wholeAfter, TimeSpan.Zero, RecoveryTime);
         output.WriteLine($"{clock.Elapsed.TotalSeconds:0.0} s from the machine's death to 40 answers in a row");
         await UntilClientSeesAsync(CountBackends, "2\n");
@@ -248,7 +246,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
     private static async Task<string> FetchAsync(string address)
     {
-        using var browser = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = Timeout };
+        using var browser = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TestTimeout.Value };
         return await browser.GetStringAsync($"http://{address}");
     }
 
@@ -265,14 +263,14 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     private async Task UntilAsync(string command, string words)
     {
         var run = await Eventually.BecomesAsync(
-            () => _kubectl.RunAsync(command.Split(' ')), run => run.Output.Contains(words), Timeout);
+            () => _kubectl.RunAsync(command.Split(' ')), run => run.Output.Contains(words));
         output.WriteLine($"$ kubectl {command}\n{run.Output.Split('\n').First(line => line.Contains(words))}");
     }
 
     private async Task UntilClientSeesAsync(string script, string wanted)
     {
         await Eventually.BecomesAsync(
-            () => _kubectl.RunAsync("exec", _client, "--", "sh", "-c", script), run => run.Output == wanted, Timeout);
+            () => _kubectl.RunAsync("exec", _client, "--", "sh", "-c", script), run => run.Output == wanted);
         output.WriteLine($"client$ {script}\n{wanted.TrimEnd()}");
     }
 }

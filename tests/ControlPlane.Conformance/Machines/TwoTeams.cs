@@ -38,7 +38,7 @@ internal sealed class TwoTeams(ITestOutputHelper output) : IAsyncDisposable
             "/api/v1/namespaces/red/resourcequotas", $"{{metadata: {{name: team}}, spec: {{hard: {quota}}}}}");
         await Admin.UntilAsync(RedQuota, found => found.At("status", "used") is not null);
         var added = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, Pool.Scratch.DirectoryPath, null,
-            [.. "user add red --role edit -n red --kubeconfig".Split(' '), Pool.KubeConfig], JsonCluster.Timeout);
+            [.. "user add red --role edit -n red --kubeconfig".Split(' '), Pool.KubeConfig]);
         Assert.True(added.ExitCode == 0, $"{added}");
         _red = new(KubeConfig.Load(Pool.Scratch["red.kubeconfig"]).Resolve(null));
         await Task.WhenAll(StartServerAsync("red", "a"), StartServerAsync("red", "b"));

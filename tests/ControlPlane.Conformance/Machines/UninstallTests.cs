@@ -21,7 +21,7 @@ public sealed class UninstallTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _pool.DisposeAsync();
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Uninstall_leaves_only_the_data_and_deletes_that_on_request()
     {
         await _pool.StartAsync("installed", "usual");
@@ -33,8 +33,7 @@ public sealed class UninstallTests : IAsyncDisposable
         // The unit reaches the directory by another path than the agent, in a file whose name needs quoting.
         await OnHostAsync("ln -s . alias; echo 'data: alias' > 'my $% config'");
         Assert.Contains("Wrote", await RunAsync("install agent -- --config 'my $% config'"));
-        await Eventually.BecomesAsync(
-            () => OnHostAsync(Inventory), found => Traces.All(found.Contains), TimeSpan.FromSeconds(30));
+        await Eventually.BecomesAsync(() => OnHostAsync(Inventory), found => Traces.All(found.Contains));
 
         Assert.Contains("Removed /etc/systemd/system/controlplane-agent.service", await RunAsync("uninstall"));
         var left = await OnHostAsync(Inventory);

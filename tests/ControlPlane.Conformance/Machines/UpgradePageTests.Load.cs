@@ -10,8 +10,6 @@ public sealed partial class UpgradePageTests
     private const string DeployOrders = $"{Deploy} orders --image orders:1 --host orders.test";
     private const string OrdersSql = "controlplane app db shell -a orders postgres -- -Atc";
 
-    private static readonly TimeSpan ProgressTimeout = TimeSpan.FromMinutes(4);
-
     private int _jobCount;
 
     private static string[] LinesOf(string printed) => printed.Split('\n', StringSplitOptions.RemoveEmptyEntries);
@@ -95,21 +93,18 @@ public sealed partial class UpgradePageTests
     {
         var earlierJobs = await StartedJobsAsync();
         var earlierRows = await AcknowledgedRowsAsync();
-        var rows = await Eventually.BecomesAsync(
-            AcknowledgedRowsAsync, now => now.Length > earlierRows.Length, ProgressTimeout);
+        var rows = await Eventually.BecomesAsync(AcknowledgedRowsAsync, now => now.Length > earlierRows.Length);
         await AssertStoredAsync(rows);
         await AssertDataAsync();
-        await Eventually.BecomesAsync(StartedJobsAsync, now => now.Length > earlierJobs.Length, ProgressTimeout);
+        await Eventually.BecomesAsync(StartedJobsAsync, now => now.Length > earlierJobs.Length);
         await ReportAsync("date; grep -c job= jobs; cut -d ' ' -f 1 writes | uniq -c; sort responses | uniq -c");
     }
 
     private async Task AssertEachJobRunsOnceAsync()
     {
         await Hosts.OkAsync(Visitor, "echo 0 > seconds; mv seconds www/");
-        await RunAsync("""
-            kubectl patch queue batch --type merge -p '{"spec": {"limit": {"cpu": "40m"}}}'
-            kubectl wait -n batch jobs --all --for condition=Complete --timeout 3m
-            """);
+        await RunAsync("""kubectl patch queue batch --type merge -p '{"spec": {"limit": {"cpu": "40m"}}}'""");
+        await RunAsync($"kubectl wait -n batch jobs --all --for condition=Complete {TestTimeout.Flag}");
         Assert.Equal($"{_jobCount}\n", await RunAsync("kubectl get jobs -n batch | grep -c Complete"));
         var started = await StartedJobsAsync();
         Assert.Equal(Enumerable.Range(0, _jobCount), started.Select(number => int.Parse(number)).Order());

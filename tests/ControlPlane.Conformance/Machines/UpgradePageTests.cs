@@ -11,7 +11,7 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
     private const int Visitor = 4;
     private const string Deploy = "env $(cat /etc/default/controlplane-agent) controlplane deploy";
 
-    [SlowFact(budgetSeconds: 1800)]
+    [SlowFact(Timeout = TestTimeout.LongestTestMs)]
     [Trait("Suite", "Long")]
     [Trait("Part", "hosts")]
     public async Task No_page_row_or_job_is_lost_in_an_upgrade_a_rollback_and_the_switch()
@@ -38,7 +38,8 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
         await RunAsync(steps[3]);
         await UntilAsync(1, $"{Admin}controlplane member list", "version floor 7");
         await RunAsync($"{Deploy} shop\n{DeployOrders}");
-        await RunAsync("kubectl wait --for condition=Ready databaseservers shop-postgres orders-postgres");
+        await RunAsync(
+            $"kubectl wait --for condition=Ready databaseservers shop-postgres orders-postgres {TestTimeout.Flag}");
         await RunAsync("controlplane app db restart -a shop postgres");
         await AssertProgressAsync();
 
@@ -114,7 +115,7 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
         Assert.Equal($"{backups.JobCount}\n", await RunAsync("controlplane get jobs -n batch | grep -c ^job-"));
 
         // The pods of the deleted nodes are replaced only after their quarantine.
-        await UntilAsync(Visitor, $"curl -sm 3 -H 'Host: shop.test' 10.0.0.{Visitor}", "^good\n$", ProgressTimeout);
+        await UntilAsync(Visitor, $"curl -sm 3 -H 'Host: shop.test' 10.0.0.{Visitor}", "^good\n$");
     }
 
     private async Task UntilProxiesRunAsync(string binary)

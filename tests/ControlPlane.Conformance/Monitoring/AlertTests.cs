@@ -14,14 +14,12 @@ namespace ControlPlane.Conformance.Monitoring;
 /// </summary>
 public sealed class AlertTests : IAsyncDisposable
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(90);
-
     private readonly Scratch _scratch = new();
     private readonly HttpClient _prometheus =
         new() { BaseAddress = new($"http://127.0.0.1:{Scratch.FreePorts(1)[0]}") };
     private bool _isMounted;
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     public async Task Each_fault_fires_its_alert_and_the_doctor_names_it()
     {
         var program = Path.Combine(Environment.GetEnvironmentVariable("KUBE_BIN") ?? "", "prometheus");
@@ -57,12 +55,12 @@ public sealed class AlertTests : IAsyncDisposable
 
         ShortenAuthority(_scratch["s1/pki"]);
         servers.Start(1);
-        await servers.Server(1).WaitForLineAsync("Ready: ", Deadline);
+        await servers.Server(1).WaitForLineAsync("Ready: ");
         await FiresAsync("CertificateExpiring", "the ca certificate of server s1 expires in 5 days");
         await WaitForAsync("absent(ALERTS{alertname='ControlPlaneMemberLost'})");
 
         // The log has preallocated space, which the writes must use up.
-        if (await servers.LeaderAsync(Deadline) == 2) await ShellAsync("$CP move-leader");
+        if (await servers.LeaderAsync() == 2) await ShellAsync("$CP move-leader");
         await ShellAsync("cat /dev/zero >s2/filler || true");
         await Eventually.BecomesAsync(async () =>
         {
@@ -70,7 +68,7 @@ public sealed class AlertTests : IAsyncDisposable
                 + $"metadata: {{generateName: a}}\ndata: {{a: {new string('a', 1_000_000)}}}\n", 16)),
                 "create", "-f", "-");
             return await ShellAsync("$CP member list");
-        }, table => Regex.IsMatch(table, "s2 .*reachable, disk full"), 2 * Deadline);
+        }, table => Regex.IsMatch(table, "s2 .*reachable, disk full"));
         await FiresAsync("DiskFull", "server s2 cannot write its log: the disk is full");
         Assert.Contains("[-]disk failed", await ShellAsync($"curl -s --cacert ca.crt {servers.Url(2)}/readyz"));
         File.Delete(_scratch["s2/filler"]);
@@ -108,7 +106,7 @@ public sealed class AlertTests : IAsyncDisposable
             Regex.Replace(Repository.Read("manifests/monitoring/alerts.yml"), "for: .*", "for: 2s"));
         var process = BinaryProcess.Start(
             program, _scratch.DirectoryPath, null, [$"--web.listen-address={_prometheus.BaseAddress!.Authority}"]);
-        await process.WaitForLineAsync("Server is ready", Deadline);
+        await process.WaitForLineAsync("Server is ready");
         return process;
     }
 
@@ -123,7 +121,7 @@ public sealed class AlertTests : IAsyncDisposable
     private Task<string> WaitForAsync(string query) => Eventually.BecomesAsync(
         async () => (await QueryAsync(query)).Count() > 0 ? ""
             : $"no result for {query}: {(await QueryAsync("up or ALERTS"))?.ToJsonString()}",
-        problem => problem == "", Deadline);
+        problem => problem == "");
 
     private async Task<JsonNode?> QueryAsync(string query) => JsonNode.Parse(
         await _prometheus.GetStringAsync($"/api/v1/query?query={Uri.EscapeDataString(query)}")).At("data", "result");

@@ -10,9 +10,7 @@ public sealed class NotificationTests
     private const string NoBackups = "Warning: the cluster has no backup schedule";
     private const string Held = "Warning: all CronJobs and Workflows are held";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
-
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task A_warning_is_posted_once_and_a_silenced_one_only_after_its_silence()
     {
         using var scratch = new Scratch();
@@ -25,12 +23,12 @@ public sealed class NotificationTests
         await cluster.OkAsync("s1", "notify", "set", inbox.Url);
 
         // The same surveys find both, so without the silence they would share a message.
-        await Eventually.UntilAsync(() => inbox.Text.Contains(NoBackups), () => inbox.Text, Deadline);
+        await Eventually.UntilAsync(() => inbox.Text.Contains(NoBackups), () => inbox.Text);
         Assert.DoesNotContain(Held, inbox.Text);
         Assert.Matches("schedules +warning +20", await cluster.OkAsync("s1", "notify", "silences"));
 
         await cluster.OkAsync("s1", "notify", "unsilence", "schedules");
-        await Eventually.UntilAsync(() => inbox.Text.Contains(Held), () => inbox.Text, Deadline);
+        await Eventually.UntilAsync(() => inbox.Text.Contains(Held), () => inbox.Text);
         Assert.Equal(1, inbox.Text.AsSpan().Count(NoBackups));
         Assert.Contains("has no backup schedule (ID: backup)", await cluster.OkAsync("s1", "notify", "status"));
     }

@@ -26,9 +26,7 @@ public sealed class ObservabilityTests
         {apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {password: hunter2}}
         """;
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task An_apply_is_traced_measured_logged_and_audited()
     {
         using var scratch = new Scratch();
@@ -46,9 +44,9 @@ public sealed class ObservabilityTests
         await using var server = Start("server --name s --data s --listen 127.0.0.1:0 --etcd-listen 127.0.0.1:0"
             + " --dashboard-listen 127.0.0.1:0 --audit-log-path audit.log --audit-policy-file policy.yaml"
             + " --log-format json --log-level debug");
-        var etcd = await server.WaitForLineAsync("export ETCDCTL_API", Deadline);
+        var etcd = await server.WaitForLineAsync("export ETCDCTL_API");
         await using var agent = Start("agent --name n --data n --runtime process --kubeconfig s/kubeconfig");
-        await agent.WaitForLineAsync("Ready: ", Deadline);
+        await agent.WaitForLineAsync("Ready: ");
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, environment["KUBECONFIG"], scratch);
 
         await kubectl.OkWithInputAsync(Manifest, "apply", "--server-side", "-f", "-");
@@ -69,14 +67,14 @@ public sealed class ObservabilityTests
             "kubelet_running_pods 1", "{certificate=\"node\"}", "{operation_type=\"pull_image\"} 0");
         Assert.Contains("ok      certificates", await ShellAsync($"'{BinaryProcess.BinaryPath}' doctor"));
 
-        var request = JsonNode.Parse(await server.WaitForLineAsync("\"patch /apis/apps", Deadline));
+        var request = JsonNode.Parse(await server.WaitForLineAsync("\"patch /apis/apps"));
         Assert.Equal(("debug", "apiserver"), (request.Text("level"), request.Text("component")));
         Assert.True(request.TryGetTime(out _, "time") && request.Text("traceId").Length == 32, $"{request}");
 
         await kubectl.OkAsync("exec", "deployment/web", "--", "true");
         Assert.Contains("\netcd_server_has_leader 1", await ShellAsync($"{etcd}; etcdctl put greeting hunter2; curl -s"
             + " --cacert $ETCDCTL_CACERT --cert $ETCDCTL_CERT --key $ETCDCTL_KEY $ETCDCTL_ENDPOINTS/metrics"));
-        await OpenDashboardAsync(new((await server.WaitForLineAsync("Dashboard: ", Deadline)).Split(' ')[1]));
+        await OpenDashboardAsync(new((await server.WaitForLineAsync("Dashboard: ")).Split(' ')[1]));
         await ShowsAsync(async () => string.Join('\n', (await ReadAuditAsync()).Split('\n')[..^1].Select(Summary)),
             "kubernetes-admin patch secrets/ db", "kubernetes-admin create pods/exec web-",
             "in-process system:apiserver create pods/binding web-", "system:node:n patch pods/status web-",
@@ -99,7 +97,7 @@ public sealed class ObservabilityTests
     }
 
     private static Task<string> ShowsAsync(Func<Task<string>> read, params string[] parts) =>
-        Eventually.BecomesAsync(read, text => parts.All(text.Contains), Deadline);
+        Eventually.BecomesAsync(read, text => parts.All(text.Contains));
 
     private static string Summary(string line)
     {

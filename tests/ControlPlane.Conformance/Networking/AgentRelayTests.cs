@@ -23,30 +23,30 @@ public sealed class AgentRelayTests : IAsyncDisposable
     private readonly Scratch _scratch = new();
     private readonly List<AgentHost> _agents = [];
     private readonly List<ApiConnection> _connections = [];
-    private readonly CancellationTokenSource _timeout = new(2 * JsonCluster.Timeout);
+    private readonly CancellationTokenSource _timeout = TestTimeout.CreateSource();
     private ServerGroup _group = null!;
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Agents_that_join_through_one_server_spread_and_every_server_reaches_them_after_each_loss()
     {
         await StartAsync(onEtcd: false, agentCount: 14);
-        await Eventually.BecomesAsync(() => MetricAsync(Streams), all => all.Max() < 14, JsonCluster.Timeout);
+        await Eventually.BecomesAsync(() => MetricAsync(Streams), all => all.Max() < 14);
         await UntilRelayedAsync();
         foreach (var lost in (int[][])[[0], [0, 1, 2]])
         {
             await Task.WhenAll(lost.Select(_group.KillAsync));
             foreach (var index in lost) _group.Start(index);
-            foreach (var index in lost) await _group.Server(index).WaitForLineAsync("Ready: ", JsonCluster.Timeout);
+            foreach (var index in lost) await _group.Server(index).WaitForLineAsync("Ready: ");
             await UntilRelayedAsync();
         }
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task On_etcd_a_follower_relays_heartbeats_pings_and_logs()
     {
         // With this many nodes, the leader accepts heartbeats.
         await StartAsync(onEtcd: true, agentCount: 1, nodeCount: 120);
-        var leader = await _group.LeaderAsync(JsonCluster.Timeout);
+        var leader = await _group.LeaderAsync();
         using var cluster = new JsonCluster(_group.KubeConfig(leader));
         const string pods = "/api/v1/namespaces/default/pods";
         await cluster.CreateAsync(
@@ -126,7 +126,7 @@ public sealed class AgentRelayTests : IAsyncDisposable
                 SimulatedNodes = nodeCount,
                 OnServersKnown = servers => connection.LearnServers(servers),
                 ConnectStreamAsync = (address, token) =>
-                    ApiSockets.ConnectAsync(connection.Config, address, JsonCluster.Timeout, _ => { }, token),
+                    ApiSockets.ConnectAsync(connection.Config, address, TestTimeout.Value, _ => { }, token),
             }));
             await _agents[^1].StartAsync(default);
         }
@@ -139,7 +139,7 @@ public sealed class AgentRelayTests : IAsyncDisposable
         var nodeCount = _agents.Sum(agent => agent.NodeNames.Count);
         await Eventually.BecomesAsync(
             async () => ((await MetricAsync(Nodes)).Min(), (await MetricAsync(Streams)).Sum()),
-            counts => counts == (nodeCount, _agents.Count), JsonCluster.Timeout);
+            counts => counts == (nodeCount, _agents.Count));
         for (var server = 0; server < 3; server++)
         {
             using var cluster = new JsonCluster(_group.KubeConfig(server));

@@ -9,11 +9,11 @@ namespace ControlPlane.Conformance.Networking;
 public sealed class HostPortTests
 {
     // The page's Marathon app listens on an allocated port.
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public Task Imported_files_run_as_the_page_shows() =>
         ManualTests.RunAsync("docs/guides/migrating.md", Kubectl.Newest);
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Two_replicas_of_a_host_process_share_a_node_and_their_Service_finds_both_ports()
     {
         Assert.SkipUnless(File.Exists("/usr/bin/python3"), "python3 is not installed");
@@ -21,7 +21,7 @@ public sealed class HostPortTests
         await using var dev = BinaryProcess.Start(scratch.DirectoryPath, "dev", "--data", "data", "--listen",
             "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0", "--apply",
             Path.Combine(AppContext.BaseDirectory, "examples", "host-ports.yaml"));
-        await dev.WaitForLineAsync("Ready: ", JsonCluster.Timeout);
+        await dev.WaitForLineAsync("Ready: ");
         using var cluster = new JsonCluster(scratch["data/kubeconfig"]);
         var endpoints = await cluster.UntilAsync("/api/v1/namespaces/default/endpoints/files",
             found => found.Items("subsets").Sum(subset => subset.Count("addresses")) == 2);
@@ -30,6 +30,6 @@ public sealed class HostPortTests
         using var http = new HttpClient();
         foreach (var port in ports) Assert.Contains("<html", await http.GetStringAsync($"http://127.0.0.1:{port}"));
         dev.Interrupt();
-        Assert.Equal(0, await dev.WaitForExitAsync(JsonCluster.Timeout));
+        Assert.Equal(0, await dev.WaitForExitAsync());
     }
 }

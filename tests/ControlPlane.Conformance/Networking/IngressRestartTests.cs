@@ -47,7 +47,7 @@ public sealed class IngressRestartTests(ITestOutputHelper output)
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_rolling_restart_under_load_fails_no_request_and_later_settings_take_effect()
     {
         Assert.SkipUnless(File.Exists("/usr/bin/python3"), "python3 is not installed");
@@ -61,14 +61,14 @@ public sealed class IngressRestartTests(ITestOutputHelper output)
             .Split(' '));
         try
         {
-            await dev.WaitForLineAsync("Ready: ", JsonCluster.Timeout);
+            await dev.WaitForLineAsync("Ready: ");
             using var cluster = new JsonCluster(scratch["data/kubeconfig"]);
             await RunAsync("create ingress echo --rule=echo.shop.test/*=echo:80");
             await cluster.UntilAsync("/apis/networking.k8s.io/v1/namespaces/default/ingresses/echo",
                 ingress => ingress.Count("status", "loadBalancer", "ingress") > 0);
             using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
             Task UntilAsync(string expected) => Eventually.BecomesAsync(
-                () => PostAsync(http, address, closes: true), body => body.StartsWith(expected), JsonCluster.Timeout);
+                () => PostAsync(http, address, closes: true), body => body.StartsWith(expected));
 
             // A proxy that the status names is listening.
             await PostAsync(http, address, closes: true);
@@ -91,7 +91,7 @@ public sealed class IngressRestartTests(ITestOutputHelper output)
         finally
         {
             dev.Interrupt();
-            await dev.WaitForExitAsync(JsonCluster.Timeout);
+            await dev.WaitForExitAsync();
         }
     }
 
@@ -122,7 +122,7 @@ public sealed class IngressRestartTests(ITestOutputHelper output)
         {
             await runAsync($"rollout restart {Proxy}");
             await Eventually.BecomesAsync(() => runAsync($"logs -n kube-system {oldName}"),
-                log => log.Contains("finishing the open requests"), JsonCluster.Timeout);
+                log => log.Contains("finishing the open requests"));
             await runAsync($"rollout status {Proxy}");
             await open.Client.SendAsync("om "u8.ToArray(), Token);
             Assert.EndsWith("from 127.0.0.1", await new StreamReader(open.GetStream()).ReadToEndAsync(Token));

@@ -7,8 +7,6 @@ namespace ControlPlane.Conformance.Networking;
 /// </summary>
 public sealed class ServiceTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
     [Theory]
     [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
     public async Task An_exposed_deployment_has_endpoints_and_is_in_the_environment_of_new_pods(string version)
@@ -24,15 +22,14 @@ public sealed class ServiceTests(DevServer server) : IClassFixture<DevServer>
             "service/web exposed\n", await RunAsync("expose", "deployment", "web", "--port=80", "--target-port=8080"));
         Assert.Matches(@"web\s+ClusterIP\s+10\.\S+\s+<none>\s+80/TCP", await RunAsync("get", "service", "web"));
         await Eventually.BecomesAsync(
-            () => RunAsync("get", "endpoints", "web", "--ignore-not-found"), shown =>
-                shown.Split(":8080").Length == 3, Deadline);
+            () => RunAsync("get", "endpoints", "web", "--ignore-not-found"), shown => shown.Split(":8080").Length == 3);
         Assert.Matches(@"web-\w{5}\s+IPv4\s+8080\s+", await RunAsync("get", "endpointslices"));
         Assert.Contains("Endpoints:", await RunAsync("describe", "service", "web"));
 
         var address = await RunAsync("get", "service", "web", "-o", "jsonpath={.spec.clusterIP}");
         await RunAsync(
             "create", "job", "look", "--image=any", "--", "sh", "-c", "echo $WEB_SERVICE_HOST:$WEB_SERVICE_PORT");
-        await RunAsync("wait", "--for=condition=complete", "job/look", "--timeout=60s");
+        await RunAsync("wait", "--for=condition=complete", "job/look");
         Assert.Equal($"{address}:80\n", await RunAsync("logs", "job/look"));
         await kubectl.OkAsync("delete", "namespace", space);
     }

@@ -6,11 +6,9 @@ namespace ControlPlane.Conformance.OpenTofu;
 /// <summary>Runs conda-forge's <c>opentofu</c> and <c>terraform-provider-kubernetes</c>, offline.</summary>
 public sealed class OpenTofuTests : IDisposable
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(180);
-
     private readonly Scratch _scratch = new();
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task The_plan_is_empty_after_an_apply_and_after_a_change()
     {
         var plugins = Path.GetFullPath("../../plugins", KubernetesTools.Require("tofu"));
@@ -25,7 +23,7 @@ public sealed class OpenTofuTests : IDisposable
         await using var cluster = BinaryProcess.Start(BinaryProcess.BinaryPath, _scratch.DirectoryPath, tracing,
             ("dev --runtime process --data data --kubeconfig kubeconfig --listen 127.0.0.1:0 --dashboard-listen"
                 + " 127.0.0.1:0 --ingress-listen 127.0.0.1:0 --ingress-tls-listen 127.0.0.1:0").Split(' '));
-        await cluster.WaitForLineAsync("Ready: ", Deadline);
+        await cluster.WaitForLineAsync("Ready: ");
 
         await RunAsync("init");
         foreach (var revision in (int[])[1, 2])
@@ -48,7 +46,7 @@ public sealed class OpenTofuTests : IDisposable
             ["CHECKPOINT_DISABLE"] = "1",
         };
         var result = await BinaryProcess.RunAsync(KubernetesTools.Require("tofu"), _scratch.DirectoryPath, environment,
-            $"{command} -no-color -input=false".Split(' '), Deadline);
+            $"{command} -no-color -input=false".Split(' '));
         Assert.True(result.ExitCode == 0, $"tofu {command}: {result}");
     }
 }

@@ -40,7 +40,7 @@ public sealed partial class BackupDrillTests
     private readonly ConcurrentDictionary<string, bool> _stalls = [];
 
     // Uses fixed ports: .ci/long.d/backups runs it in its own network namespace.
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "backups")]
     public async Task An_app_survives_the_loss_of_all_hosts_beside_a_cluster_with_the_same_names()
@@ -62,22 +62,22 @@ public sealed partial class BackupDrillTests
         await RunAsync($"{Manual("Set up backups").Replace("backups --", $"{Bucket} --")} --retention 1");
         var serial = await DeployAppAsync(ca);
 
-        await RunAsync(Guide("Drain a node"), 2 * Timeout);
+        await RunAsync(Guide("Drain a node"));
         await RunAsync("kubectl rollout status statefulset db");
         _stalls["part"] = true;
-        await RunAsync("controlplane volume backup data-db-0 --name older", 3 * Timeout);
+        await RunAsync("controlplane volume backup data-db-0 --name older");
         await RunAsync($"controlplane backup now; controlplane backup now {Staging}");
 
         // These rows are in a volume backup of which the last cluster backup knows nothing.
         await InsertAsync(100_001, 101_000);
-        await RunAsync("controlplane volume backup data-db-0", 2 * Timeout);
+        await RunAsync("controlplane volume backup data-db-0");
         var rows = await RunAsync($"kubectl {PostgresPod.Query} '{Checksum}'");
         Assert.StartsWith("101000|", rows);
         await ServesAsync(ca, rows);
         await CheckKeysAreHiddenAsync();
 
         foreach (var host in _nodes.Values.Append(server)) host.KillHard();
-        foreach (var host in _nodes.Values.Append(server)) await host.WaitForExitAsync(Timeout);
+        foreach (var host in _nodes.Values.Append(server)) await host.WaitForExitAsync();
         await RunAsync($"rm -rf s1 worker-* backup.pub; controlplane backup now {Staging}");
         var ofStaging = await ListAsync(Bucket, "staging.key");
         var original = Assert.Single(await ListAsync(Bucket, "backup.key"));
@@ -90,7 +90,7 @@ public sealed partial class BackupDrillTests
         // Backups continue without a new setup, and spare the files of the lost cluster and of the other one.
         await RunAsync("kubectl annotate namespace default controlplane.dev/volume-backup-retention=1; "
             + "controlplane backup now; controlplane volume backup data-db-0; "
-            + "controlplane volume restore older --backup older", 3 * Timeout);
+            + "controlplane volume restore older --backup older");
         Assert.Equal(original, (await ListAsync(Bucket, "backup.key"))[0]);
         Assert.Equal(ofStaging, await ListAsync(Bucket, "staging.key"));
         await RunAsync($"for backup in {string.Join(' ', ofStaging)}; do controlplane backup restore $backup --dry-run "
@@ -128,8 +128,7 @@ public sealed partial class BackupDrillTests
         await ca.ConfigureAsync(cluster);
         await RunAsync($"kubectl {PostgresPod.Query} 'create table t (n int, v text)'");
         await InsertAsync(1, 100_000);
-        return await Eventually.BecomesAsync(
-            () => ca.SerialAsync(Https, "shop.test"), serial => serial is not null, 2 * Timeout);
+        return await Eventually.BecomesAsync(() => ca.SerialAsync(Https, "shop.test"), serial => serial is not null);
     }
 
     private async Task CheckKeysAreHiddenAsync()
@@ -150,19 +149,19 @@ public sealed partial class BackupDrillTests
         var restore = Regex.Replace(lines[1], "--initial-cluster .*", "--initial-cluster n1=127.0.0.1:7000");
         var backup = (await RunAsync($"{lines[0]}; echo $backup")).Trim();
         _stalls["read"] = true;
-        await RunAsync($"backup={backup}; {restore}", 2 * Timeout);
+        await RunAsync($"backup={backup}; {restore}");
         await StartServerAsync("n1", "n1", "--listen 127.0.0.1:6443 --peer-listen 127.0.0.1:7000");
         _environment["KUBECONFIG"] = "n1/kubeconfig";
         await StartNodeAsync("worker-3");
         _stalls["read"] = true;
-        await RunAsync(Manual("Recover from the loss of all hosts"), 3 * Timeout);
+        await RunAsync(Manual("Recover from the loss of all hosts"));
     }
 
     private Task<string> InsertAsync(int first, int last) => RunAsync($"kubectl {PostgresPod.Query} "
         + $"'insert into t select n, md5(random()::text) from generate_series({first}, {last}) n'");
 
     private Task<string> ServesAsync(Pebble ca, string rows) =>
-        Eventually.BecomesAsync(() => FetchAsync(ca), page => page == rows, 2 * Timeout);
+        Eventually.BecomesAsync(() => FetchAsync(ca), page => page == rows);
 
     // Returns the error if there is no page.
     private async Task<string> FetchAsync(Pebble ca)

@@ -27,7 +27,7 @@ public sealed partial class BackupDrillTests
 
     private readonly Dictionary<string, BinaryProcess> _nodes = [];
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task PostgreSQL_survives_killed_moves_and_the_loss_of_its_node()
     {
         File.WriteAllText(_scratch["db.yaml"], PostgresPod.Manifest("local"));
@@ -42,7 +42,7 @@ public sealed partial class BackupDrillTests
         // Without its destination, a move is undone.
         var move = await MoveHalfwayAsync();
         _nodes["worker-2"].KillHard();
-        await move.WaitForLineAsync("the agent of node worker-2 disconnected", Timeout);
+        await move.WaitForLineAsync("the agent of node worker-2 disconnected");
         await PrintsAsync(Rows, "1000|500500");
         await StartNodeAsync("worker-2");
         await PrintsAsync(Directories, "worker-1/volumes");
@@ -51,7 +51,7 @@ public sealed partial class BackupDrillTests
         move = await MoveHalfwayAsync();
         server.KillHard();
         move.KillHard();
-        await server.WaitForExitAsync(Timeout);
+        await server.WaitForExitAsync();
         await StartServerAsync("s1", "s1", listen);
         await PrintsAsync(Directories, "worker-2/volumes");
         await PrintsAsync(Rows, "1000|500500");
@@ -62,9 +62,9 @@ public sealed partial class BackupDrillTests
         await RunAsync($"kubectl {PostgresPod.Query} 'insert into t values (7)'");
         await RunAsync("kubectl annotate pvc data-db-0 --overwrite 'controlplane.dev/backup-schedule=@every 1s'");
         await Eventually.BecomesAsync(() => RunAsync("kubectl get volumebackups"),
-            table => Regex.Count(table, "Succeeded") >= 2, Timeout);
+            table => Regex.Count(table, "Succeeded") >= 2);
         _nodes["worker-2"].KillHard();
-        await _nodes["worker-2"].WaitForExitAsync(Timeout);
+        await _nodes["worker-2"].WaitForExitAsync();
         await RunAsync("mv worker-2 destroyed; kubectl delete node worker-2");
         await PrintsAsync("kubectl get pod db-0 -o jsonpath={.status.phase}", "Pending");
         var advice = "controlplane volume restore -n default data-db-0 --replace";
@@ -81,7 +81,7 @@ public sealed partial class BackupDrillTests
         await CheckFailuresAndRetentionAsync();
     }
 
-    [SlowFact(budgetSeconds: 1800)]
+    [SlowFact(Timeout = TestTimeout.LongestTestMs)]
     [Trait("Suite", "Long")]
     [Trait("Part", "backups")]
     public async Task A_volume_backup_of_10_GB_takes_no_more_memory_than_one_of_1_GB()
@@ -89,13 +89,14 @@ public sealed partial class BackupDrillTests
         var server = await StartWithClaimAsync();
         var agent = (await RunAsync($"pgrep -P $(pgrep -P {_nodes["worker-1"].Id}) controlplane")).Trim();
         var peaks = new List<long[]>();
+        TestTimeout.RaiseTo(TimeSpan.FromMinutes(15));
         foreach (var gigabytes in (int[])[1, 10])
         {
             // Not sparse. A tenth is random, so the archive has a tenth of the size.
             await RunAsync("head -c 10MB /dev/urandom >part; head -c 90MB /dev/zero >>part; "
-                + $"for i in $(seq {gigabytes}0); do cat part; done >$(echo worker-1/volumes/*)/file", 10 * Timeout);
+                + $"for i in $(seq {gigabytes}0); do cat part; done >$(echo worker-1/volumes/*)/file");
             var clock = Stopwatch.StartNew();
-            var printed = await RunAsync("controlplane volume backup notes 2>&1", 10 * Timeout);
+            var printed = await RunAsync("controlplane volume backup notes 2>&1");
             var lines = await RunAsync($"awk '/VmHWM/ {{ print $2 }}' /proc/{server.Id}/status /proc/{agent}/status");
             peaks.Add([.. lines.Trim().Split().Select(kibibytes => long.Parse(kibibytes) >> 10)]);
             output.WriteLine($"{printed}{clock.Elapsed}; peak MiB of server and agent: {string.Join(", ", peaks[^1])}");
@@ -107,7 +108,7 @@ public sealed partial class BackupDrillTests
         Assert.All(peaks[0].Zip(peaks[1]), pair => Assert.InRange(pair.Second, 0, pair.First * 1.1));
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "volumes")]
     public async Task A_move_whose_destination_goes_silent_names_that_node()
@@ -118,7 +119,7 @@ public sealed partial class BackupDrillTests
         var agent = (await RunAsync($"pgrep -P $(pgrep -P {_nodes["worker-2"].Id}) controlplane")).Trim();
         var move = await MoveHalfwayAsync("notes");
         await RunAsync($"kill -STOP {agent}");
-        Assert.Contains("node worker-2", await move.WaitForLineAsync("the agent of node", 4 * Timeout));
+        Assert.Contains("node worker-2", await move.WaitForLineAsync("the agent of node"));
     }
 
     private static string Guide(string heading) => Manual(heading, "docs/guides/volume-backups.md");
@@ -153,7 +154,7 @@ public sealed partial class BackupDrillTests
         await PrintsAsync(Rows, "1001|500507");
 
         await RunAsync("kubectl annotate namespace default --overwrite controlplane.dev/volume-backup-retention=1");
-        await RunAsync("controlplane volume backup data-db-0", 2 * Timeout);
+        await RunAsync("controlplane volume backup data-db-0");
         await PrintsAsync("ls backups/volumes/*/*/*.age | wc -l; kubectl get volumebackups | grep -c Succ", "2\n1");
         await PrintsAsync(Metric("failing"), "0");
 
@@ -169,16 +170,17 @@ public sealed partial class BackupDrillTests
         Start("controlplane volume backup data-db-0 --name canceled");
         await RunAsync("until [ -d worker-1/*/*/busy ]; do sleep 0.1; done; kubectl delete volumebackup canceled");
         var next = Start("controlplane volume backup data-db-0");
-        await next.WaitForLineAsync("waiting for an earlier hook", Timeout);
+        await next.WaitForLineAsync("waiting for an earlier hook");
         await RunAsync("kubectl exec db-0 -- touch /tmp/data/go");
-        await next.WaitForLineAsync("copied ", Timeout);
+        await next.WaitForLineAsync("copied ");
 
         await CheckIncompleteBackupAsync();
 
         // A recreated claim neither displaces nor hides the backup of its predecessor.
         await RunAsync("kubectl annotate namespace red controlplane.dev/volume-backup-retention=1; "
             + "kubectl delete pvc -n red a; controlplane volume restore -n red a; "
-            + "kubectl wait -n red pvc a --for jsonpath={.status.phase}=Bound; controlplane volume backup -n red a");
+            + $"kubectl wait -n red pvc a --for jsonpath={{.status.phase}}=Bound {TestTimeout.Flag}; "
+            + "controlplane volume backup -n red a");
         await FailsAsync("controlplane volume restore -n red a --replace", "was recreated");
         await RunAsync("kubectl delete statefulset db; kubectl delete pvc --all -A");
         await PrintsAsync($"kubectl get pv -o name; {Directories}", "");
@@ -192,7 +194,7 @@ public sealed partial class BackupDrillTests
             + "rm -r volume/*; head -c 1M /dev/zero | tee volume/busy >volume/other");
         File.WriteAllText(_scratch["truncate.py"], TruncateWhenOpened);
         var writer = Start("python3 truncate.py volume/busy volume/other");
-        await writer.WaitForLineAsync("leased", Timeout);
+        await writer.WaitForLineAsync("leased");
         await FailsAsync("controlplane volume backup scratch --name torn", "incomplete: ./busy shrank");
         writer.KillHard();
         await PrintsAsync("kubectl get events | grep -c 'VolumeBackupIncomplete.*torn.*busy shrank'", "1");
@@ -213,7 +215,7 @@ public sealed partial class BackupDrillTests
     private async Task<BinaryProcess> StartServerAsync(string name, string data, string flags)
     {
         var server = Start($"env -u AWS_SECRET_ACCESS_KEY controlplane server --name {name} --data {data} {flags}");
-        await server.WaitForLineAsync("Ready: ", Timeout);
+        await server.WaitForLineAsync("Ready: ");
         return server;
     }
 
@@ -245,8 +247,8 @@ public sealed partial class BackupDrillTests
     {
         _nodes[name] = Start("unshare --pid --ipc --fork --mount-proc --kill-child env -u AWS_SECRET_ACCESS_KEY bash -c"
             + $" 'controlplane agent --kubeconfig $KUBECONFIG --name {name} --data {name} --runtime process; exit'");
-        await RunAsync($"kubectl wait node {name} --for create --timeout 1m; "
-            + $"kubectl wait node {name} --for condition=Ready --timeout 1m");
+        await RunAsync($"kubectl wait node {name} --for create {TestTimeout.Flag}; "
+            + $"kubectl wait node {name} --for condition=Ready {TestTimeout.Flag}");
     }
 
     private async Task<BinaryProcess> MoveHalfwayAsync(string claim = "data-db-0")
@@ -260,5 +262,5 @@ public sealed partial class BackupDrillTests
         Assert.Contains(cause, await RunAsync($"! {command} 2>&1"));
 
     private Task<string> PrintsAsync(string script, string expected) => Eventually.BecomesAsync(
-        () => RunAsync($"({script}) 2>&1 || true"), printed => printed.Trim() == expected, 2 * Timeout);
+        () => RunAsync($"({script}) 2>&1 || true"), printed => printed.Trim() == expected);
 }

@@ -10,8 +10,6 @@ namespace ControlPlane.Conformance.Operations;
 
 public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
     private readonly Scratch _scratch = new();
     private readonly Stack<BinaryProcess> _processes = [];
     private readonly Dictionary<string, string> _environment = new()
@@ -33,15 +31,15 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
         _scratch.Dispose();
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task The_commands_of_the_guide_back_up_and_restore_a_server()
     {
         Assert.SkipWhen(TestImage.FindBinary("age") is null, "age is not installed");
         var setup = Manual("Set up backups").Split('\n');
         await RunAsync($"{setup[0]}; controlplane backup keygen volumes.key");
         var server = Start($"{Manual("Use server flags instead")} --listen 127.0.0.1:0");
-        await server.WaitForLineAsync("Ready: ", Timeout);
-        await server.WaitForLineAsync("wrote backup", Timeout);
+        await server.WaitForLineAsync("Ready: ");
+        await server.WaitForLineAsync("wrote backup");
         _environment["KUBECONFIG"] = "s1/kubeconfig";
         await FailsAsync("controlplane backup now", "backups are not set up");
         await FailsAsync(setup[1], "give its value as --volume-key-file");
@@ -66,7 +64,7 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
     }
 
     // Uses fixed ports: .ci/long.d/backups runs it in its own network namespace.
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "backups")]
     public async Task All_servers_are_restored_from_S3_on_new_addresses_while_pods_keep_running()
@@ -93,10 +91,9 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
 
         // Wait for a backup that started after all of that, and for the retention to act.
         var seen = (await ListAsync()).ToHashSet();
-        await Eventually.BecomesAsync(
-            () => ListAsync(), backups => backups.Length == 2 && !seen.Overlaps(backups), Timeout);
+        await Eventually.BecomesAsync(() => ListAsync(), backups => backups.Length == 2 && !seen.Overlaps(backups));
         foreach (var process in servers.Append(agent)) process.KillHard();
-        foreach (var process in servers.Append(agent)) await process.WaitForExitAsync(Timeout);
+        foreach (var process in servers.Append(agent)) await process.WaitForExitAsync();
         await RunAsync("rm -r seed old*; for n in 1 2 3; do ip address delete 198.18.1.$n/32 dev lo; done");
 
         await RunAsync($"for n in 1 2 3; do controlplane backup restore {(await ListAsync())[^1]} --data new$n "
@@ -109,7 +106,7 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
         Assert.Contains("check the location and the AWS_* variables",
             await RunAsync("! AWS_SECRET_ACCESS_KEY=wrong controlplane backup list s3://backups/drill 2>&1"));
         await RunAsync("controlplane delete pods a b");
-        await Eventually.BecomesAsync(() => RunAsync("ls agent/pods"), left => left == "", Timeout);
+        await Eventually.BecomesAsync(() => RunAsync("ls agent/pods"), left => left == "");
     }
 
     private static string Manual(string heading, string page = "docs/operations/backup.md") => Regex.Match(
@@ -125,7 +122,7 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
         var servers = Enumerable.Range(1, 3).Select(number => Start(
             $"controlplane server --name {prefix}{number} --data {prefix}{number} {flagsOf($"{prefix}{number}")} "
             + $"--listen 198.18.{subnet}.{number}:6443 --peer-listen 198.18.{subnet}.{number}:7000")).ToList();
-        foreach (var server in servers) await server.WaitForLineAsync("Ready: ", Timeout);
+        foreach (var server in servers) await server.WaitForLineAsync("Ready: ");
         _environment["KUBECONFIG"] = $"{prefix}1/kubeconfig";
         return servers;
     }
@@ -139,7 +136,7 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
         await RunAsync("ip link set lo up; mkdir s3");
         await Start("weed server -dir=s3 -ip=127.0.0.1 -s3 -s3.config=s3.json -master.telemetry=false "
             + "-master.volumeSizeLimitMB=500 -volume.max=30 -filer.localSocket=filer.sock -s3.localSocket=s3.sock")
-            .WaitForLineAsync("Start Seaweed S3 API Server", Timeout);
+            .WaitForLineAsync("Start Seaweed S3 API Server");
         await RunAsync("echo s3.bucket.create -name backups | weed shell -master=127.0.0.1:9333");
         _environment["AWS_ACCESS_KEY_ID"] = "drill";
         _environment["AWS_SECRET_ACCESS_KEY"] = "secret";
@@ -161,7 +158,7 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
               command: [busybox, sh, -c, "echo $PASSWORD; exec busybox sleep 999"]}]}
             """);
         await Eventually.BecomesAsync(() => RunAsync($"controlplane logs {name} || controlplane get events"),
-            log => log == "swordfish\n", Timeout);
+            log => log == "swordfish\n");
     }
 
     // The status, and the PID of the oldest pod's process.
@@ -181,10 +178,10 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
         return _processes.Peek();
     }
 
-    private async Task<string> RunAsync(string script, TimeSpan? timeout = null)
+    private async Task<string> RunAsync(string script)
     {
         var result = await BinaryProcess.RunAsync(
-            "bash", _scratch.DirectoryPath, _environment, ["-eo", "pipefail", "-c", script], timeout ?? Timeout);
+            "bash", _scratch.DirectoryPath, _environment, ["-eo", "pipefail", "-c", script]);
         Assert.True(result.ExitCode == 0, $"{script}: {result}");
         return result.Output;
     }

@@ -7,15 +7,15 @@ public sealed class FailoverTests
 {
     private const int JobCount = 40;
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_leader_survives_a_pause_and_killing_it_loses_no_acknowledged_job()
     {
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 3);
-        var leader = await group.LeaderAsync(TimeSpan.FromSeconds(30));
+        var leader = await group.LeaderAsync();
         // The agent is given only the server that will be killed, so it must discover the others.
         group.StartAgent(leader, "--simulated-nodes", "5", "--simulated-run-seconds", "2");
-        await group.Agent!.WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(30));
+        await group.Agent!.WaitForLineAsync("Ready: ");
         var survivor = (leader + 1) % 3;
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, group.KubeConfig(survivor), scratch);
         await using var watch = kubectl.Start("get", "jobs", "-w", "-o", "name");
@@ -26,19 +26,19 @@ public sealed class FailoverTests
         var id = group.Server(leader).Id;
         await BinaryProcess.RunAsync(
             "sh", scratch.DirectoryPath, null, ["-c", $"kill -STOP {id}; sleep 1.3; kill -CONT {id}"]);
-        Assert.Equal(leader, await group.LeaderAsync(TimeSpan.FromSeconds(30)));
+        Assert.Equal(leader, await group.LeaderAsync());
 
         await group.KillAsync(leader);
         await kubectl.OkWithInputAsync(Jobs(JobCount / 2, JobCount), "create", "-f", "-");
 
         var names = await kubectl.OkAsync("get", "jobs", "-o", "name");
         Assert.Equal(JobCount, names.Split('\n', StringSplitOptions.RemoveEmptyEntries).Length);
-        await kubectl.OkAsync("wait", "--for=condition=complete", "jobs", "--all", "--timeout=90s");
+        await kubectl.OkAsync("wait", "--for=condition=complete", "jobs", "--all");
         // The watch on the survivor continued through the leader change.
-        await watch.WaitForLineAsync($"job.batch/j{JobCount - 1}", TimeSpan.FromSeconds(30));
+        await watch.WaitForLineAsync($"job.batch/j{JobCount - 1}");
 
         group.Start(leader);
-        await group.Server(leader).WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(30));
+        await group.Server(leader).WaitForLineAsync("Ready: ");
         var returned = await Kubectl.FindAsync(Kubectl.Newest, group.KubeConfig(leader), scratch);
         Assert.Equal(names, await returned.OkAsync("get", "jobs", "-o", "name"));
     }

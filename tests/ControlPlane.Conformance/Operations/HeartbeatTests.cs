@@ -11,23 +11,23 @@ public sealed class HeartbeatTests
 {
     private const int NodeCount = 400;
 
-    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(8), Timeout = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(8);
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Nodes_stay_ready_with_old_leases_keep_their_names_and_are_lost_when_their_agent_dies()
     {
         using var scratch = new Scratch();
         await using var cluster = await Operator.LaunchAsync(scratch, 1);
         await cluster.StartAsync("s1", "--node-monitor-grace-period", $"{Grace.TotalSeconds}s");
         await using var agent = await StartAgentAsync("first", NodeCount);
-        await agent.WaitForLineAsync("Ready: ", Timeout);
+        await agent.WaitForLineAsync("Ready: ");
         await Eventually.BecomesAsync(async () => (Age: await OldestLeaseAsync(), Lost: await LostCountAsync()),
-            seen => seen.Age > Grace * 1.25 && seen.Lost == 0, Timeout);
+            seen => seen.Age > Grace * 1.25 && seen.Lost == 0);
 
         await using var duplicate = await StartAgentAsync("second", 1);
-        await duplicate.WaitForLineAsync("is in use by another agent, on another host", Timeout);
+        await duplicate.WaitForLineAsync("is in use by another agent, on another host");
         agent.KillHard();
-        await Eventually.BecomesAsync(LostCountAsync, count => count == NodeCount, Timeout);
+        await Eventually.BecomesAsync(LostCountAsync, count => count == NodeCount);
 
         Task<BinaryProcess> StartAgentAsync(string directory, int count) =>
             cluster.LaunchAsync("s1", "agent", "--simulated-nodes", $"{count}", "--data", scratch[directory]);

@@ -10,7 +10,7 @@ namespace ControlPlane.Conformance.Operations;
 /// </summary>
 public sealed class OperatingTests
 {
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task A_cluster_grows_from_one_to_three_moves_its_leader_is_saved_restored_and_shrinks()
     {
         using var scratch = new Scratch();
@@ -56,7 +56,7 @@ public sealed class OperatingTests
         Assert.Equal(2, (await group.RolesAsync("s3")).Count);
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task A_release_switch_enables_its_features_except_an_opt_out()
     {
         using var scratch = new Scratch();
@@ -79,7 +79,7 @@ public sealed class OperatingTests
         Assert.Equal("disabled", features.Single(feature => feature.Text("name") == "reclaim").Text("state"));
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_wiped_server_is_rejected_until_re_added_and_a_lost_quorum_is_recovered_by_force()
     {
         using var scratch = new Scratch();
@@ -87,16 +87,15 @@ public sealed class OperatingTests
         var list = group.List("s1", "s2", "s3");
         foreach (var name in new[] { "s2", "s3" }) group.Start(name, "--initial-cluster", list);
         // Servers without data do not bootstrap a cluster while one of them is unreachable.
-        await group.Server("s2").WaitForLineAsync(
-            "start one server, only this once, with --initial-cluster-state new", TimeSpan.FromSeconds(30));
+        await group.Server("s2").WaitForLineAsync("start one server, only this once, with --initial-cluster-state new");
         group.Start("s1", "--initial-cluster", list, "--initial-cluster-state", "new");
         foreach (var name in new[] { "s1", "s2", "s3" })
         {
-            await group.Server(name).WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(120));
+            await group.Server(name).WaitForLineAsync("Ready: ");
         }
 
         await Eventually.BecomesAsync(() => group.OkAsync("s1", "member", "list"),
-            text => !text.Contains("not started"), TimeSpan.FromSeconds(30));
+            text => !text.Contains("not started"));
         await group.StopAsync("s2");
         Directory.Delete(Path.Combine(group.Data("s2"), "store"), recursive: true);
         group.Start("s2", "--initial-cluster", list);

@@ -7,11 +7,11 @@ namespace ControlPlane.Conformance.Operations;
 /// <summary>
 /// Kills a node and checks that its work is rescheduled. Prints the recovery time for the benchmark docs.
 /// </summary>
+[Trait("Runs", "Alone")]
 public sealed class RecoveryTests(ITestOutputHelper output)
 {
     // The recovery time that the quick start states for these flags.
     private static readonly TimeSpan RecoveryTimeMax = TimeSpan.FromSeconds(25);
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     private const string Job =
         """
@@ -26,7 +26,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
               containers: [{name: c, image: any, command: [sleep, "600"]}]
         """;
 
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task Work_of_a_killed_agent_runs_elsewhere_within_25_seconds()
     {
         using var scratch = new Scratch();
@@ -37,35 +37,30 @@ public sealed class RecoveryTests(ITestOutputHelper output)
         await using var second = await StartAgentAsync("worker-b");
         var agents = new Dictionary<string, BinaryProcess> { ["worker-a"] = first, ["worker-b"] = second };
         await cluster.ApplyAsync("s1", Job);
-        var lost = (await RunningOnAsync(_ => true, Timeout)).Single();
+        var lost = (await Eventually.BecomesAsync(RunningOnAsync, nodes => nodes.Count > 0)).Single();
 
         var clock = Stopwatch.StartNew();
         agents[lost].KillHard();
-        await RunningOnAsync(node => node != lost, RecoveryTimeMax);
+        await Eventually.Within(RecoveryTimeMax).BecomesAsync(RunningOnAsync, nodes => nodes.Any(node => node != lost));
         output.WriteLine(
             $"{clock.Elapsed.TotalSeconds:0.0} s from kill -9 of the agent to its Job's pod running on another node");
 
         // The killed agent left its process running. After a restart, it stops the pod that was moved to another node.
         await using var back = await StartAgentAsync(lost);
-        await Eventually.BecomesAsync(PodsAsync, pods => pods.Count == 1, Timeout);
+        await Eventually.BecomesAsync(PodsAsync, pods => pods.Count == 1);
         await cluster.OkAsync("s1", "delete", "job", "work", "--cascade", "background");
-        await Eventually.BecomesAsync(PodsAsync, pods => pods.Count == 0, Timeout);
+        await Eventually.BecomesAsync(PodsAsync, pods => pods.Count == 0);
 
         async Task<BinaryProcess> StartAgentAsync(string name)
         {
             var agent = await cluster.LaunchAsync("s1", "agent", "--name", name, "--data", scratch[name]);
-            await agent.WaitForLineAsync("Ready: ", Timeout);
+            await agent.WaitForLineAsync("Ready: ");
             return agent;
         }
 
-        async Task<List<string>> RunningOnAsync(Func<string, bool> isWanted, TimeSpan deadline)
-        {
-            var pods = await Eventually.BecomesAsync(PodsAsync, pods => pods.Any(IsRunning), deadline);
-            return [.. pods.Where(IsRunning).Select(pod => (string)pod["spec"]!["nodeName"]!)];
-
-            bool IsRunning(JsonNode pod) =>
-                (string?)pod["status"]?["phase"] == "Running" && isWanted((string)pod["spec"]!["nodeName"]!);
-        }
+        async Task<List<string>> RunningOnAsync() =>
+            [.. (await PodsAsync()).Where(pod => (string?)pod["status"]?["phase"] == "Running")
+                .Select(pod => (string)pod["spec"]!["nodeName"]!)];
 
         async Task<List<JsonNode>> PodsAsync() =>
             [.. JsonNode.Parse(await cluster.OkAsync("s1", "get", "pods", "-o", "json"))!["items"]!.AsArray()

@@ -16,8 +16,6 @@ namespace ControlPlane.Conformance.Operations;
 /// </summary>
 public sealed class ReleaseDataTests
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
-
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     public static TheoryData<string> Releases() =>
@@ -46,7 +44,7 @@ public sealed class ReleaseDataTests
             var changed = await client.PatchAsync(item.Key, null, PatchKind.Merge,
                 """{"spec":{"revisionHistoryLimit":7}}"""u8.ToArray(), WriteQuery.Default, Token);
             await Eventually.BecomesAsync(async () => (await client.GetAsync(item.Key, Token)).ToDocument(),
-                now => now.Number("status", "observedGeneration") == Generation(changed), Timeout);
+                now => now.Number("status", "observedGeneration") == Generation(changed));
         }
 
         foreach (var kind in objects.Where(item => item.Namespace == "release").GroupBy(item => item.Resource))
@@ -60,14 +58,14 @@ public sealed class ReleaseDataTests
         var pods = objects.FindAll(item => item.Resource.Kind.Kind == "Pod");
         try
         {
-            await agent.WaitForLineAsync("Ready: ", Timeout);
+            await agent.WaitForLineAsync("Ready: ");
             await Eventually.BecomesAsync(() => RunAsync(scratch, "logs", "-n", "release", "job/finished"),
-                log => log.Output == "written by a release\n", Timeout);
+                log => log.Output == "written by a release\n");
             // The recorded processes are gone, as after a reboot, so the same pod starts its container again.
             var running = pods.Single(pod => pod.Name.StartsWith("running-", StringComparison.Ordinal));
             await Eventually.BecomesAsync(async () => (await client.GetAsync(running.Key, Token)).ToDocument(),
                 pod => pod["status"]!["containerStatuses"]![0] is var status
-                    && status.Number("restartCount") == 1 && status.Object("state", "running") is not null, Timeout);
+                    && status.Number("restartCount") == 1 && status.Object("state", "running") is not null);
         }
         finally
         {
@@ -104,7 +102,7 @@ public sealed class ReleaseDataTests
         string[] keys = File.Exists(scratch["encryption.keys"]) ? ["--encryption-key-file", "encryption.keys"] : [];
         var server = BinaryProcess.Start(scratch.DirectoryPath, ["server", "--name", "s1", "--data", data,
             "--listen", "127.0.0.1:0", "--node-monitor-grace-period", "1h", .. keys]);
-        await server.WaitForLineAsync($"export KUBECONFIG={scratch[data]}/kubeconfig", Timeout);
+        await server.WaitForLineAsync($"export KUBECONFIG={scratch[data]}/kubeconfig");
         return server;
     }
 

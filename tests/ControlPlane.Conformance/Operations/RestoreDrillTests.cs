@@ -5,9 +5,7 @@ namespace ControlPlane.Conformance.Operations;
 /// <summary>Restores a backup while the old cluster's agent and watchers keep running.</summary>
 public sealed class RestoreDrillTests
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task Nodes_and_watchers_from_before_a_restore_handle_later_changes()
     {
         using var scratch = new Scratch();
@@ -27,7 +25,7 @@ public sealed class RestoreDrillTests
         // The clients observe revisions that are newer than the backup.
         await CompleteAsync(group, "forgotten");
         await using var watcher = await group.LaunchAsync("s1", "watch", "jobs");
-        await watcher.WaitForLineAsync("forgotten", Timeout);
+        await watcher.WaitForLineAsync("forgotten");
 
         await group.StopAsync("s1");
         var store = Path.Combine(group.Data("s1"), "store");
@@ -41,16 +39,16 @@ public sealed class RestoreDrillTests
         await CompleteAsync(group, "after");
         await CompleteAsync(group, "later");
         Assert.DoesNotContain("forgotten", await group.OkAsync("s1", "get", "jobs"));
-        await watcher.WaitForLineAsync("later", Timeout);
+        await watcher.WaitForLineAsync("later");
 
         await group.OkAsync("s1", "workflow", "run", "held");
         await Eventually.BecomesAsync(
-            () => group.OkAsync("s1", "get", "workflowruns"), runs => runs.Contains("schedules are held"), Timeout);
+            () => group.OkAsync("s1", "get", "workflowruns"), runs => runs.Contains("schedules are held"));
         Assert.Contains("warning schedules: all CronJobs and Workflows are held", await group.DoctorAsync("s1"));
         await group.OkAsync("s1", "delete", "configmap", "controlplane-schedule-hold", "-n", "kube-system");
         Assert.Contains("ok      schedules", await group.DoctorAsync("s1"));
         await Eventually.BecomesAsync(
-            () => group.OkAsync("s1", "get", "workflowruns"), runs => runs.Contains("Succeeded"), Timeout);
+            () => group.OkAsync("s1", "get", "workflowruns"), runs => runs.Contains("Succeeded"));
 
         // The same applies after force-new-cluster on a surviving member.
         await group.StopAsync("s1");
@@ -59,7 +57,7 @@ public sealed class RestoreDrillTests
         Assert.True(forced.ExitCode == 0, forced.ToString());
         await group.StartAsync("s1");
         await CompleteAsync(group, "alone");
-        await watcher.WaitForLineAsync("alone", Timeout);
+        await watcher.WaitForLineAsync("alone");
     }
 
     /// <summary>Creates a Job and waits until a node has run it.</summary>
@@ -68,6 +66,6 @@ public sealed class RestoreDrillTests
         await group.ApplyAsync("s1", $"apiVersion: batch/v1\nkind: Job\nmetadata: {{name: {job}}}\nspec: {{template: "
             + $"{{spec: {{restartPolicy: Never, containers: [{{name: c, image: i, command: [\"true\"]}}]}}}}}}\n");
         await Eventually.BecomesAsync(
-            () => group.OkAsync("s1", "get", "jobs", job), state => state.Contains("Complete"), Timeout);
+            () => group.OkAsync("s1", "get", "jobs", job), state => state.Contains("Complete"));
     }
 }

@@ -7,14 +7,14 @@ namespace ControlPlane.Conformance.Scheduling;
 /// <summary>Small apps on three simulated nodes, with default settings.</summary>
 public sealed class BalancingTests
 {
-    [SlowFact(budgetSeconds: 480)]
+    [SlowFact]
     public async Task Apps_use_all_nodes_spread_again_after_drains_and_appear_in_the_usage()
     {
         using var scratch = new Scratch();
         await using var dev = BinaryProcess.Start(
             scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "3");
-        await dev.WaitForLineAsync("Ready: ", JsonCluster.Timeout);
+        await dev.WaitForLineAsync("Ready: ");
         var kubeconfig = scratch["data/kubeconfig"];
         using var api = new JsonCluster(kubeconfig);
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, kubeconfig, scratch);
@@ -69,5 +69,5 @@ public sealed class BalancingTests
             var pods = await api.FindAsync($"/api/v1/namespaces/default/pods?labelSelector={selector}");
             var nodes = pods.Items("items").Select(pod => pod.Text("spec", "nodeName")).Where(name => name != "");
             return string.Join(' ', nodes.CountBy(name => name).Select(node => node.Value).Order());
-        }, counts => counts == expected, TimeSpan.FromMinutes(5));
+        }, counts => counts == expected);
 }

@@ -12,13 +12,11 @@ public sealed class MesosClientTests : IDisposable
     private const string GoPath = "/usr/share/gocode";
     private const string Account = "/api/v1/namespaces/default/serviceaccounts";
 
-    private static readonly TimeSpan Timeout = JsonCluster.Timeout;
-
     private readonly Scratch _scratch = new();
 
     public void Dispose() => _scratch.Dispose();
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task The_npm_client_launches_resubscribes_reconciles_kills_and_tears_down()
     {
         var node = NodeClient.Find("mesos-framework");
@@ -29,7 +27,7 @@ public sealed class MesosClientTests : IDisposable
         await RejectsBadCallsAsync(url, token, servers);
     }
 
-    [SlowFact(budgetSeconds: 600)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "mesos")]
     public async Task The_Go_client_follows_redirects_and_keeps_its_tasks_when_the_leader_is_killed()
@@ -38,16 +36,16 @@ public sealed class MesosClientTests : IDisposable
             Directory.Exists($"{GoPath}/src/github.com/mesos"), "golang-github-mesos-mesos-go-dev is not installed");
         var built = await BinaryProcess.RunAsync(KubernetesTools.Require("go"), _scratch.DirectoryPath,
             new Dictionary<string, string> { ["GOPATH"] = GoPath, ["GO111MODULE"] = "off", ["CGO_ENABLED"] = "0" },
-            ["build", "-o", "mesos", $"{Repository.Root}/tests/ControlPlane.Conformance/go/mesos.go"], 2 * Timeout);
+            ["build", "-o", "mesos", $"{Repository.Root}/tests/ControlPlane.Conformance/go/mesos.go"]);
         Assert.True(built.ExitCode == 0, built.ToString());
         await using var servers = await StartAsync(3);
-        var leader = await servers.LeaderAsync(Timeout);
+        var leader = await servers.LeaderAsync();
         var follower = (leader + 1) % 3;
         var (url, token) = await PrepareAsync(servers, follower);
         await using var framework =
             BinaryProcess.Start(_scratch["mesos"], _scratch.DirectoryPath, null, [url, token, "200"]);
-        await framework.WaitForLineAsync("running 200", Timeout);
-        leader = await servers.LeaderAsync(Timeout);
+        await framework.WaitForLineAsync("running 200");
+        leader = await servers.LeaderAsync();
         await servers.KillAsync(leader);
         await FinishesAsync(framework, servers, follower);
     }
@@ -58,7 +56,7 @@ public sealed class MesosClientTests : IDisposable
     private static async Task<(string Url, string Token)> PrepareAsync(ServerGroup servers, int index)
     {
         servers.StartAgent(index, "--simulated-nodes", "12", "--simulated-run-seconds", "3600");
-        await servers.Agent!.WaitForLineAsync("Ready: ", Timeout);
+        await servers.Agent!.WaitForLineAsync("Ready: ");
         using var cluster = new JsonCluster(servers.KubeConfig(index));
         await cluster.CreateAsync(Account, "metadata: {name: scheduler}");
         await cluster.CreateAsync("/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", """
@@ -67,7 +65,7 @@ public sealed class MesosClientTests : IDisposable
             subjects: [{kind: ServiceAccount, name: scheduler}]
             """);
         var issued = await cluster.CreateAsync($"{Account}/scheduler/token", "spec: {}");
-        var line = await servers.Server(index).WaitForLineAsync("Mesos: ", Timeout);
+        var line = await servers.Server(index).WaitForLineAsync("Mesos: ");
         return (line.Split("Mesos: ")[1].Trim(), issued.Text("status", "token"));
     }
 
@@ -75,10 +73,10 @@ public sealed class MesosClientTests : IDisposable
     {
         foreach (var step in (string[])["running", "reconciled", "killed"])
         {
-            await framework.WaitForLineAsync($"{step} 200", Timeout);
+            await framework.WaitForLineAsync($"{step} 200");
         }
 
-        Assert.True(await framework.WaitForExitAsync(Timeout) == 0, framework.Output);
+        Assert.True(await framework.WaitForExitAsync() == 0, framework.Output);
         using var cluster = new JsonCluster(servers.KubeConfig(index));
         foreach (var path in (string[])
             ["/apis/controlplane.dev/v1/frameworks", "/apis/controlplane.dev/v1/offers", "/api/v1/pods"])
@@ -101,8 +99,7 @@ public sealed class MesosClientTests : IDisposable
 
         using var stream = await PostAsync(token, Subscribe);
         await cluster.DeleteAsync($"{Account}/scheduler");
-        Assert.Matches(
-            "SUBSCRIBED(?s).*ERROR.*was deleted", await stream.Content.ReadAsStringAsync().WaitAsync(Timeout));
+        Assert.Matches("SUBSCRIBED(?s).*ERROR.*was deleted", await stream.Content.ReadAsStringAsync().OrTimeoutAsync());
 
         Task<HttpResponseMessage> PostAsync(string password, string body) => http.SendAsync(
             new(HttpMethod.Post, url)

@@ -8,16 +8,14 @@ namespace ControlPlane.Conformance.Scheduling;
 /// <summary>Runs the walkthrough from the queues guide: three environments on one cluster.</summary>
 public sealed partial class QueueTests
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task Development_borrows_what_the_others_leave_idle_and_gives_it_back()
     {
         using var scratch = new Scratch();
         await using var dev = BinaryProcess.Start(
             scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "2");
-        await dev.WaitForLineAsync("Ready: ", Timeout);
+        await dev.WaitForLineAsync("Ready: ");
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["data/kubeconfig"], scratch);
         var scenario = Path.Combine(AppContext.BaseDirectory, "scenarios", "environments");
 
@@ -37,8 +35,7 @@ public sealed partial class QueueTests
         await Eventually.BecomesAsync(
             () => kubectl.OkAsync("describe", "pods", "-n", "production"),
             pods => pods.Contains("queue \"production\" has reached its limit of cpu: 24. "
-                + "It uses 24, and the pod requests 8."),
-            Timeout);
+                + "It uses 24, and the pod requests 8."));
 
         await RunUsersGangAsync(kubectl);
         await ListUsageByUserAsync(kubectl, scratch["data/kubeconfig"]);
@@ -48,10 +45,10 @@ public sealed partial class QueueTests
             async () => string.Join(", ", Row().Matches(await kubectl.OkAsync("get", "queues"))
                 .Where(row => row.Groups[1].Value != "default")
                 .Select(row => $"{row.Groups[1]} {row.Groups[2]} {row.Groups[3]}")),
-            rows => rows == wanted, Timeout);
+            rows => rows == wanted);
     }
 
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task A_framework_takes_back_its_share_from_services_each_time_that_it_has_work()
     {
         const string Framework = """
@@ -72,17 +69,17 @@ public sealed partial class QueueTests
         await using var dev = BinaryProcess.Start(
             scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "2");
-        await dev.WaitForLineAsync("Ready: ", Timeout);
+        await dev.WaitForLineAsync("Ready: ");
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["data/kubeconfig"], scratch);
         await kubectl.OkAsync(
             "apply", "-f", Path.Combine(AppContext.BaseDirectory, "scenarios", "environments", "development.yaml"));
         await kubectl.OkAsync("patch", "queue", "staging", "--type=merge", "-p", """{"spec":{"weight":3}}""");
         for (var round = 0; round < 2; round++)
         {
-            await Eventually.BecomesAsync(RowsAsync, rows => rows == "8 4, 0 0", Timeout);
+            await Eventually.BecomesAsync(RowsAsync, rows => rows == "8 4, 0 0");
             await kubectl.OkWithInputAsync(Framework, "apply", "-f", "-");
             // Three quarters of 64 CPUs are six tasks.
-            await Eventually.BecomesAsync(AcceptAsync, rows => rows == "2 10, 6 14", Timeout);
+            await Eventually.BecomesAsync(AcceptAsync, rows => rows == "2 10, 6 14");
             await kubectl.OkAsync("delete", "framework", "render", "-n", "render");
         }
 
@@ -137,12 +134,12 @@ public sealed partial class QueueTests
             "patch", "queue", "default", "--type=merge", "-p", """{"spec":{"runTime":{"max":"1h"}}}""");
         await kubectl.OkAsync("create", "rolebinding", "ann", "--clusterrole=edit", "--user=ann");
         await kubectl.OkWithInputAsync(Gang, "apply", "-f", "-", "--as=ann");
-        var first = await Eventually.BecomesAsync(RunningAsync, pods => pods.Length == 2, Timeout);
+        var first = await Eventually.BecomesAsync(RunningAsync, pods => pods.Length == 2);
         Assert.All(first, pod => Assert.EndsWith(",3600,ann", pod));
 
         await kubectl.OkAsync("delete", "pod", first[0].Split(',')[0], "--wait=false");
 
-        await Eventually.BecomesAsync(RunningAsync, pods => pods.Except(first).Count() == 2, Timeout);
+        await Eventually.BecomesAsync(RunningAsync, pods => pods.Except(first).Count() == 2);
         await kubectl.OkAsync("wait", "job/train", "--for=jsonpath={.status.failed}=1");
         await kubectl.OkAsync("wait", "queue/default", "--for=jsonpath={.status.pool.largestNode.cpu}");
 

@@ -14,7 +14,7 @@ public sealed class CredentialDurabilityTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task Init_syncs_every_key_and_credential()
     {
         var init = await BinaryProcess.RunAsync("strace", _scratch.DirectoryPath, null, Traced("init", "--data", "d"));
@@ -24,13 +24,13 @@ public sealed class CredentialDurabilityTests : IDisposable
         Assert.Empty(Unsynced([.. keys, _scratch["d/pki"], _scratch["d/kubeconfig"], _scratch["d/join-token"]]));
     }
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task An_agent_syncs_its_certificate_and_its_identity()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 1, onEtcd: false);
         await using var agent = BinaryProcess.Start("strace", _scratch.DirectoryPath, null,
             Traced("agent", "--kubeconfig", servers.KubeConfig(0), "--data", "a", "--runtime", "process"));
-        await agent.WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(120));
+        await agent.WaitForLineAsync("Ready: ");
         Assert.Empty(Unsynced([_scratch["a/kubeconfig"], _scratch["a/agent-id"]]));
     }
 

@@ -10,19 +10,17 @@ namespace ControlPlane.Conformance.Security;
 /// <summary>Tests revocation, a short rotation and OIDC on one real server with real clients.</summary>
 public sealed class CredentialTests : IDisposable
 {
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
     private readonly Scratch _scratch = new();
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     public void Dispose() => _scratch.Dispose();
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task A_revoked_administrator_loses_the_api_the_etcd_port_the_dashboard_and_open_streams()
     {
         await using var server = await StartAsync("--etcd-listen", "127.0.0.1:0");
-        var etcdctl = Etcdctl.Find((await server.WaitForLineAsync("etcd: ", Timeout)).Split(' ')[1].Trim(), _scratch);
+        var etcdctl = Etcdctl.Find((await server.WaitForLineAsync("etcd: ")).Split(' ')[1].Trim(), _scratch);
         File.Copy(_scratch["s/kubeconfig"], _scratch["lost"]);
         File.Copy(_scratch["s/pki/admin.crt"], _scratch["lost.crt"]);
         File.Copy(_scratch["s/pki/admin.key"], _scratch["lost.key"]);
@@ -30,8 +28,8 @@ public sealed class CredentialTests : IDisposable
         await using var watch = kubectl.Start("get", "--raw", "/api/v1/namespaces?watch=1");
         await using var lost = etcdctl.Start([.. As("lost"), "watch", "k", "--rev=1"]);
         await etcdctl.OkAsync([.. As("lost"), "put", "k", "before"]);
-        await lost.WaitForLineAsync("before", Timeout);
-        await watch.WaitForLineAsync("kube-system", Timeout);
+        await lost.WaitForLineAsync("before");
+        await watch.WaitForLineAsync("kube-system");
         var link = new Uri((await RunAsync("dashboard")).Trim());
         using var browser = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = link };
         using var login = await browser.PostAsync("/login", new StringContent(link.Fragment[1..]), Token);
@@ -40,8 +38,8 @@ public sealed class CredentialTests : IDisposable
 
         Assert.Contains("That includes yours", await RunAsync("keys", "revoke", "--file", "lost"));
         await etcdctl.OkAsync([.. As("s/pki/admin"), "put", "k", "after"]);
-        await watch.WaitForExitAsync(Timeout);
-        await page.CopyToAsync(Stream.Null, Token).WaitAsync(Timeout, Token);
+        await watch.WaitForExitAsync();
+        await page.CopyToAsync(Stream.Null, Token).OrTimeoutAsync();
         Assert.Equal(401, (int)(await browser.GetAsync("/live", Token)).StatusCode);
         Assert.Contains("was revoked", (await kubectl.RunAsync("get", "--raw", "/api")).Error);
         Assert.NotEqual(0, (await etcdctl.RunAsync([.. As("lost"), "--command-timeout=1s", "get", "k"])).ExitCode);
@@ -67,7 +65,7 @@ public sealed class CredentialTests : IDisposable
         static string[] As(string name) => ["--cacert=s/pki/ca.crt", $"--cert={name}.crt", $"--key={name}.key"];
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task Kubectl_and_the_dashboard_log_in_with_oidc()
     {
         await using var backend = await FakeBackend.StartAsync();
@@ -95,7 +93,7 @@ public sealed class CredentialTests : IDisposable
     {
         var server = BinaryProcess.Start(_scratch.DirectoryPath, ["server", "--name", "s", "--data", "s",
             "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0", .. flags]);
-        await server.WaitForLineAsync("Dashboard: ", Timeout);
+        await server.WaitForLineAsync("Dashboard: ");
         return server;
     }
 

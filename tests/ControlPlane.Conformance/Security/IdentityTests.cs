@@ -10,9 +10,8 @@ namespace ControlPlane.Conformance.Security;
 public sealed class IdentityTests(DevServer server) : IClassFixture<DevServer>
 {
     private const string WhoAmI = "auth whoami -o jsonpath={.status.userInfo.username}";
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task A_host_process_gets_a_token_that_ends_with_its_pod()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can mount for a host process");
@@ -36,14 +35,14 @@ public sealed class IdentityTests(DevServer server) : IClassFixture<DevServer>
             """);
         var words = (await Eventually.BecomesAsync(
             async () => (await (await KubectlAsync()).RunAsync("logs", "reader")).Output,
-            log => log.Contains("done"), Deadline)).Split(' ');
+            log => log.Contains("done"))).Split(' ');
         Assert.Equal(["default", "600:101", "1"], words[..3]);
         Assert.Equal("system:serviceaccount:default:worker", await RunAsync($"{WhoAmI} --token {words[3]}"));
         await RunAsync("delete pod reader");
         Assert.Contains("logged in", await RejectedAsync($"{WhoAmI} --token {words[3]}"));
     }
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task A_token_Secret_is_filled_and_is_deleted_with_its_account()
     {
         await ApplyAsync("""
@@ -63,11 +62,10 @@ public sealed class IdentityTests(DevServer server) : IClassFixture<DevServer>
 
         await RunAsync("delete serviceaccount ci");
         Assert.Contains("logged in", await RejectedAsync($"{WhoAmI} --token {token}"));
-        await Eventually.BecomesAsync(
-            () => RunAsync("get secret ci --ignore-not-found"), found => found.Length == 0, Deadline);
+        await Eventually.BecomesAsync(() => RunAsync("get secret ci --ignore-not-found"), found => found.Length == 0);
     }
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task An_approved_request_is_signed_unless_it_is_for_a_node()
     {
         using var key = RSA.Create(2048);
@@ -88,14 +86,14 @@ public sealed class IdentityTests(DevServer server) : IClassFixture<DevServer>
 
         await RunAsync("certificate approve ann node");
         var certificate = await DecodedAsync("get csr ann -o jsonpath={.status.certificate}");
-        await Eventually.BecomesAsync(() => RunAsync("get csr node"), row => row.Contains("Approved,Failed"), Deadline);
+        await Eventually.BecomesAsync(() => RunAsync("get csr node"), row => row.Contains("Approved,Failed"));
         KubeConfigWriter.Write(server.Scratch["ann"], KubeConfigWriter.ToYaml("c", "ann", [new(server.Url)],
             await File.ReadAllTextAsync(server.Scratch["data/pki/ca.crt"]), certificate, key.ExportRSAPrivateKeyPem()));
         Assert.Equal("ann", await RunAsync($"{WhoAmI} --kubeconfig {server.Scratch["ann"]}"));
         Assert.Contains("Forbidden", await RejectedAsync($"get pods --kubeconfig {server.Scratch["ann"]}"));
     }
 
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task Revoking_a_user_ends_a_watch_on_another_server_and_outlasts_adding_the_name_again()
     {
         using var scratch = new Scratch();
@@ -105,7 +103,7 @@ public sealed class IdentityTests(DevServer server) : IClassFixture<DevServer>
         async Task<string> UserAsync(string arguments)
         {
             var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
-                ["user", .. arguments.Split(' '), "--kubeconfig", group.KubeConfig(0)], Deadline);
+                ["user", .. arguments.Split(' '), "--kubeconfig", group.KubeConfig(0)]);
             Assert.True(result.ExitCode == 0, result.ToString());
             return result.Output;
         }
@@ -117,11 +115,11 @@ public sealed class IdentityTests(DevServer server) : IClassFixture<DevServer>
         string[] other = ["--server", group.Url(1)];
         Assert.Contains("Forbidden", await alice.RejectedAsync("", ["get", "pods", "-n", "default", .. other]));
         await using var watch = alice.Start(["get", "--raw", "/api/v1/namespaces/shop/configmaps?watch=1", .. other]);
-        await watch.WaitForLineAsync("kube-root-ca.crt", Deadline);
+        await watch.WaitForLineAsync("kube-root-ca.crt");
 
         await UserAsync("revoke alice");
         Assert.Contains("logged in", await alice.RejectedAsync("", ["get", "pods", .. other]));
-        await watch.WaitForExitAsync(Deadline);
+        await watch.WaitForExitAsync();
         Assert.Empty(await admin.OkAsync("get", "rolebindings", "-n", "shop", "-o", "name"));
 
         await UserAsync("add alice --role view --namespace shop --output second");
@@ -140,5 +138,5 @@ public sealed class IdentityTests(DevServer server) : IClassFixture<DevServer>
         await (await KubectlAsync()).OkWithInputAsync(manifest, "create", "-f", "-");
 
     private async Task<string> DecodedAsync(string arguments) => Encoding.UTF8.GetString(Convert.FromBase64String(
-        await Eventually.BecomesAsync(() => RunAsync(arguments), value => value.Length > 0, Deadline)));
+        await Eventually.BecomesAsync(() => RunAsync(arguments), value => value.Length > 0)));
 }

@@ -7,7 +7,7 @@ namespace ControlPlane.Conformance.Security;
 /// <summary>RBAC with the real binary and kubectl.</summary>
 public sealed class PermissionTests(DevServer server) : IClassFixture<DevServer>
 {
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task The_commands_in_a_denial_grant_the_permission()
     {
         var kubectl = await KubectlAsync();
@@ -29,7 +29,7 @@ public sealed class PermissionTests(DevServer server) : IClassFixture<DevServer>
         }
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task A_reconciled_role_is_aggregated_and_shown_by_can_i()
     {
         var kubectl = await KubectlAsync();
@@ -42,8 +42,7 @@ public sealed class PermissionTests(DevServer server) : IClassFixture<DevServer>
             metadata: {name: classes, labels: {rbac.authorization.k8s.io/aggregate-to-view: "true"}}
             rules: [{apiGroups: [node.k8s.io], resources: [runtimeclasses], verbs: [list]}]
             """, "auth", "reconcile", "-f", "-");
-        await Eventually.BecomesAsync(
-            () => kubectl.RunAsync(canI), result => result.Output == "yes\n", TimeSpan.FromSeconds(60));
+        await Eventually.BecomesAsync(() => kubectl.RunAsync(canI), result => result.Output == "yes\n");
         Assert.Matches(
             @"runtimeclasses.node.k8s.io .*\[list\]", await kubectl.OkAsync("auth", "can-i", "--list", "--as", "bob"));
         Assert.Contains("[ops system:authenticated]", await kubectl.OkAsync(
@@ -51,7 +50,7 @@ public sealed class PermissionTests(DevServer server) : IClassFixture<DevServer>
         Assert.Matches(@"bob +ClusterRole/admin +\w+ +bob", await kubectl.OkAsync("get", "rolebindings", "-o", "wide"));
     }
 
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public async Task A_dashboard_link_has_the_permissions_of_the_user_who_asked_for_it()
     {
         var kubectl = await KubectlAsync();

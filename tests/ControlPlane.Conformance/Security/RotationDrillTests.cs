@@ -22,11 +22,6 @@ public sealed class RotationDrillTests : IDisposable
          metadata: {name: ci, annotations: {kubernetes.io/service-account.name: default}}}
         """;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
-    // `plugin add` runs the compiler, which can take a minute while other tests share the cores.
-    private static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(180);
-
     private readonly Scratch _scratch = new();
     private readonly CancellationTokenSource _done = new();
     private volatile string _kubeconfig = "";
@@ -39,7 +34,7 @@ public sealed class RotationDrillTests : IDisposable
         _scratch.Dispose();
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     public async Task All_keys_rotate_under_writes_without_a_failed_request_and_the_old_ones_are_rejected()
     {
         await using var servers = await StartAsync();
@@ -57,7 +52,7 @@ public sealed class RotationDrillTests : IDisposable
             KubeConfig.Load(_scratch["ann"]).Resolve().BearerToken!(),
         ];
         await using var watch = old.Start($"--token={oldTokens[3]}", "get", "--raw", "/api/v1/pods?watch=1");
-        await watch.WaitForLineAsync("app", Timeout);
+        await watch.WaitForLineAsync("app");
 
         // Like client-go, this client reads the pod's token again, but never its CA.
         var pod = KubeConfig.Load(_kubeconfig).Resolve() with { ClientCertificate = null };
@@ -72,7 +67,7 @@ public sealed class RotationDrillTests : IDisposable
 
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, _kubeconfig, _scratch);
         var authority = File.ReadAllText(_scratch["s0/pki/ca.crt"]).Trim();
-        await Eventually.BecomesAsync(() => Task.FromResult(PodFile("ca.crt")), pem => pem == authority, Timeout);
+        await Eventually.BecomesAsync(() => Task.FromResult(PodFile("ca.crt")), pem => pem == authority);
         Assert.Equal(authority, await kubectl.OkAsync("get", "cm/kube-root-ca.crt", @"-ojsonpath={.data.ca\.crt}"));
         await kubectl.OkAsync($"--token={await SecretTokenAsync(kubectl)}", "get", "--raw", "/api");
         await kubectl.OkAsync("logs", "app");
@@ -83,7 +78,7 @@ public sealed class RotationDrillTests : IDisposable
         TestContext.Current.TestOutputHelper!.WriteLine($"{(await writes).Sum()} writes, {await reads} reads");
         Assert.All((await writes).Append(await reads), count => Assert.InRange(count, 20, int.MaxValue));
 
-        await watch.WaitForExitAsync(Timeout);
+        await watch.WaitForExitAsync();
         for (var at = 0; at < 3; at++)
         {
             string[] request = [$"--server={servers.Url(at)}", "get", "--raw", "/api"];
@@ -116,7 +111,7 @@ public sealed class RotationDrillTests : IDisposable
             file => File.ReadAllBytes(file) is var bytes && absent.Any(part => bytes.AsSpan().IndexOf(part) >= 0));
 
         for (var at = 0; at < 3; at++) servers.Start(at);
-        await servers.Server(0).WaitForLineAsync("Ready: ", Timeout);
+        await servers.Server(0).WaitForLineAsync("Ready: ");
         Assert.Equal(string.Join(' ', (await writes).Select(count => $"{Password} {count}")), await kubectl.OkAsync(
             "get", "secrets", "w0", "w1", "w2", "--template",
             "{{range $i, $s := .items}}{{if $i}} {{end}}{{base64decode $s.data.password}}{{end}}"));
@@ -124,7 +119,7 @@ public sealed class RotationDrillTests : IDisposable
         string PodFile(string name) => File.ReadAllText(Path.Combine(volume, name));
     }
 
-    [SlowFact(budgetSeconds: 400)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "rotation")]
     public async Task A_server_and_an_agent_that_were_down_come_back()
@@ -158,22 +153,22 @@ public sealed class RotationDrillTests : IDisposable
         servers.Start(2);
         servers.StartAgent(0, "--name", "worker", "--runtime", "process");
         await AllAreCurrentAsync();
-        await servers.Agent.WaitForLineAsync("controlplane token create --node worker", Timeout);
+        await servers.Agent.WaitForLineAsync("controlplane token create --node worker");
         servers.Agent.KillHard();
         File.Delete(_scratch["agent/kubeconfig"]);
         File.WriteAllText(_scratch["token"], await OkAsync("token", "create", "--node", "worker"));
         string[] join = ["agent", "--runtime", "process", "--server", servers.Url(2), "--token-file", "token"];
         await using var other = BinaryProcess.Start(_scratch.DirectoryPath, [.. join, "--name=other", "--data=other"]);
-        await other.WaitForLineAsync("only for node worker", Timeout);
+        await other.WaitForLineAsync("only for node worker");
         await using var agent = BinaryProcess.Start(_scratch.DirectoryPath, [.. join, "--name=worker", "--data=agent"]);
-        await agent.WaitForLineAsync("Ready: ", Timeout);
+        await agent.WaitForLineAsync("Ready: ");
         await DeletePodAsync(await Kubectl.FindAsync(Kubectl.Newest, _kubeconfig, _scratch));
 
         await OkAsync("keys", "revoke", "--node", "worker");
-        await agent.WaitForLineAsync("was revoked. Delete", Timeout);
+        await agent.WaitForLineAsync("was revoked. Delete");
     }
 
-    [SlowFact(budgetSeconds: 200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "rotation")]
     public async Task Servers_on_an_external_etcd_rotate_and_revoke_but_do_not_encrypt()
@@ -192,7 +187,7 @@ public sealed class RotationDrillTests : IDisposable
         await kubectl.OkAsync([$"--kubeconfig={_scratch["s1/kubeconfig"]}", .. request]);
     }
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "rotation")]
     public async Task Ingress_serves_throughout_a_rotation_and_a_new_image_is_pulled_and_routed_after_it()
@@ -201,7 +196,7 @@ public sealed class RotationDrillTests : IDisposable
         var ingress = $"127.0.0.1:{Scratch.FreePorts(1)[0]}";
         await using var dev = BinaryProcess.Start(_scratch.DirectoryPath, "dev", "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--ingress-listen", ingress, "--ingress-tls-listen", "127.0.0.1:0");
-        await dev.WaitForLineAsync("Ready: ", Timeout);
+        await dev.WaitForLineAsync("Ready: ");
         _kubeconfig = _scratch[".controlplane/kubeconfig"];
         BusyBoxImage.Build().Save(_scratch["base.tar"], "busybox");
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
@@ -217,7 +212,7 @@ public sealed class RotationDrillTests : IDisposable
         finally
         {
             dev.Interrupt();
-            await dev.WaitForExitAsync(Timeout);
+            await dev.WaitForExitAsync();
             TestContext.Current.TestOutputHelper!.WriteLine(dev.Output);
         }
 
@@ -262,9 +257,9 @@ public sealed class RotationDrillTests : IDisposable
     private static async Task<string> PluginProcessAsync(Kubectl kubectl, string name)
     {
         var gate = $"apiVersion: test.dev/v1\nkind: Gate\nmetadata: {{name: {name}}}\nspec: {{width: 1}}";
-        await Eventually.BecomesAsync(() => kubectl.RunAsync(["apply", "-f-"], gate), IsOk, Timeout);
+        await Eventually.BecomesAsync(() => kubectl.RunAsync(["apply", "-f-"], gate), IsOk);
         return (await Eventually.BecomesAsync(
-            () => kubectl.RunAsync("get", "cm", name, "-ojsonpath={.data.pid}"), IsOk, Timeout)).Output;
+            () => kubectl.RunAsync("get", "cm", name, "-ojsonpath={.data.pid}"), IsOk)).Output;
     }
 
     private static bool IsOk(Finished finished) => finished.ExitCode == 0;
@@ -281,7 +276,7 @@ public sealed class RotationDrillTests : IDisposable
     {
         servers.StartAgent(0, "--name", "worker", "--runtime", "process");
         await kubectl.OkWithInputAsync("# YAML\n" + Workload, "apply", "-f-");
-        await kubectl.OkAsync("wait", "--for=condition=Ready", "pod/app", "--timeout=60s");
+        await kubectl.OkAsync("wait", "--for=condition=Ready", "pod/app");
         return Directory.GetDirectories(_scratch["agent/pods"], "kube-api-access*", SearchOption.AllDirectories)[0];
     }
 
@@ -321,11 +316,10 @@ public sealed class RotationDrillTests : IDisposable
     }
 
     private Task<string> AllAreCurrentAsync() => Eventually.BecomesAsync(() => OkAsync("keys", "status"),
-        status => !status.Contains("different") && !status.Contains("pending"), Timeout);
+        status => !status.Contains("different") && !status.Contains("pending"));
 
     private Task<Finished> RunAsync(params string[] command) => BinaryProcess.RunAsync(
-        BinaryProcess.BinaryPath, _scratch.DirectoryPath, null, [.. command, "--kubeconfig", _kubeconfig],
-        CommandTimeout);
+        BinaryProcess.BinaryPath, _scratch.DirectoryPath, null, [.. command, "--kubeconfig", _kubeconfig]);
 
     private async Task<string> OkAsync(params string[] command)
     {

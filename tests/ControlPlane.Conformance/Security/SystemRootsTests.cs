@@ -12,8 +12,6 @@ public sealed class SystemRootsTests : IDisposable
     // The roots of these tests, and those of the distributions.
     private const string AnyRoot = @"user-roots|/certs\b|cert\.pem|ca-certificates|ca-bundle";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
-
     private readonly Scratch _scratch = new();
 
     public SystemRootsTests()
@@ -33,10 +31,10 @@ public sealed class SystemRootsTests : IDisposable
         var listen = $"127.0.0.1:{Scratch.FreePorts(1)[0]}";
         await using var server = BinaryProcess.Start("strace", _scratch.DirectoryPath, variables,
             Traced("server", "--name", "s", "--data", "s", "--listen", listen));
-        await server.WaitForLineAsync("Ready: ", Deadline);
+        await server.WaitForLineAsync("Ready: ");
         await using var agent = BinaryProcess.Start("strace", _scratch.DirectoryPath, variables,
             Traced("agent", "--kubeconfig", "s/kubeconfig", "--data", "a"));
-        await agent.WaitForLineAsync("Ready: ", Deadline);
+        await agent.WaitForLineAsync("Ready: ");
         var get = await BinaryProcess.RunAsync(
             "strace", _scratch.DirectoryPath, null, Traced("get", "namespaces", "--kubeconfig", "s/kubeconfig"));
         Assert.Contains("kube-system", get.Output);
@@ -127,7 +125,7 @@ public sealed class SystemRootsTests : IDisposable
             + $"AWS_ENDPOINT_URL={endpoint.Url} AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b");
         var list = await RunAsync(variables, "backup", "list", "s3://bucket");
         Assert.True(list.ExitCode == 0, $"{list}");
-        await served.WaitAsync(Deadline);
+        await served.OrTimeoutAsync();
     }
 
     [Fact]
@@ -144,7 +142,7 @@ public sealed class SystemRootsTests : IDisposable
             + "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf OTEL_BSP_SCHEDULE_DELAY=200");
         await using var server = BinaryProcess.Start(BinaryProcess.BinaryPath, _scratch.DirectoryPath, variables,
             ["server", "--name", "s", "--data", "s", "--listen", "127.0.0.1:0"]);
-        await server.WaitForLineAsync("Ready: ", Deadline);
+        await server.WaitForLineAsync("Ready: ");
         await ApplyAsync("{apiVersion: v1, kind: ConfigMap, metadata: {name: traced}}");
         await Eventually.UntilAsync(() => exported.Task.IsCompleted, () => server.Output);
     }

@@ -5,7 +5,7 @@ namespace ControlPlane.Conformance.Security;
 
 public sealed class UserCommandTests(DevServer server) : IClassFixture<DevServer>
 {
-    [SlowFact(budgetSeconds: 90)]
+    [SlowFact]
     public async Task A_user_can_list_queues_and_keeps_the_namespace_that_they_may_edit()
     {
         await RunAsync(server.KubeConfig, "user", "add", "ann", "--role", "edit", "-n", "default");
@@ -20,7 +20,7 @@ public sealed class UserCommandTests(DevServer server) : IClassFixture<DevServer
         Assert.DoesNotContain(":ann:", await RunAsync(server.KubeConfig, "get", "clusterrolebindings"));
     }
 
-    [SlowFact(budgetSeconds: 90)]
+    [SlowFact]
     public async Task A_binding_by_another_team_does_not_become_the_default_namespace()
     {
         await File.WriteAllTextAsync(server.Scratch["binding.yaml"], """

@@ -5,8 +5,6 @@ namespace ControlPlane.Conformance.Storage;
 /// <summary>The lifecycle of a claim and its local volume, through kubectl.</summary>
 public sealed class ClaimTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
     public async Task Every_member_of_a_stateful_set_keeps_its_claim(string version)
@@ -48,22 +46,21 @@ public sealed class ClaimTests(DevServer server) : IClassFixture<DevServer>
                     requests:
                       storage: 1Gi
             """, "-n", space, "apply", "-f", "-");
-        await RunAsync("rollout", "status", "statefulset/member", "--timeout=60s");
+        await RunAsync("rollout", "status", "statefulset/member");
         var claims = await Eventually.BecomesAsync(
-            () => RunAsync("get", "pvc"), shown => shown.Split(" Bound ").Length == 3, Deadline);
+            () => RunAsync("get", "pvc"), shown => shown.Split(" Bound ").Length == 3);
         Assert.Matches(@"data-member-1\s+Bound\s+pvc-\S+\s+1Gi\s+RWO\s+local", claims);
         Assert.Matches($@"1Gi\s+RWO\s+Delete\s+Bound\s+{space}/data-member-0\s+local", await RunAsync("get", "pv"));
 
         // A claim in use is kept until its pod is deleted, and then its volume is deleted too.
         await RunAsync("delete", "pvc", "data-member-1", "--wait=false");
         var described = await Eventually.BecomesAsync(() => RunAsync("describe", "pvc", "data-member-1"),
-            shown => shown.Contains("Successfully provisioned volume pvc-"), Deadline);
+            shown => shown.Contains("Successfully provisioned volume pvc-"));
         Assert.Matches(@"Status:\s+Terminating", described);
         Assert.Matches(@"Used By:\s+member-1\n", described);
         await RunAsync("scale", "statefulset/member", "--replicas=1");
         await Eventually.BecomesAsync(
-            () => RunAsync("get", "pvc", "-o", "name"), left => !left.Contains("data-member-1"), Deadline);
-        await Eventually.BecomesAsync(
-            () => RunAsync("get", "pv"), left => !left.Contains($"{space}/data-member-1"), Deadline);
+            () => RunAsync("get", "pvc", "-o", "name"), left => !left.Contains("data-member-1"));
+        await Eventually.BecomesAsync(() => RunAsync("get", "pv"), left => !left.Contains($"{space}/data-member-1"));
     }
 }

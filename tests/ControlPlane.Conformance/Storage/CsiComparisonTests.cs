@@ -11,7 +11,7 @@ public sealed class CsiComparisonTests
 {
     private const string Space = $"/api/v1/namespaces/{ServerPair.Namespace}";
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task A_driver_gets_the_same_calls_from_the_kubelet_and_from_the_agent()
     {
         TestDriver.RequireTools();
@@ -84,8 +84,7 @@ public sealed class CsiComparisonTests
             const string Claim = $"{Space}/persistentvolumeclaims/shared";
             var source = await ClaimAsync("shared", "ReadWriteOnce");
             await StartAsync("first", source, $"echo first >> /v/log; {Inspect}");
-            var calls = await Eventually.BecomesAsync(
-                CallsAsync, all => all.Contains("NodeGetVolumeStats 1=shared"), JsonCluster.Timeout);
+            var calls = await Eventually.BecomesAsync(CallsAsync, all => all.Contains("NodeGetVolumeStats 1=shared"));
             _observed.Add(Regex.Match(calls, "NodeGetVolumeStats 1=shared.*").Value);
             await _api.PatchAsync(Claim, "spec: {resources: {requests: {storage: 2Gi}}}");
             var grown = await _api.UntilAsync(Claim, claim => claim.Text("status", "capacity", "storage") == "2Gi");

@@ -8,7 +8,7 @@ public sealed class CsiFailoverTests
 {
     private const string Space = "/api/v1/namespaces/default", Database = $"{Space}/pods/db-0";
 
-    [SlowFact(budgetSeconds: 300)]
+    [SlowFact]
     public async Task PostgreSQL_moves_off_a_fenced_node_with_every_acknowledged_row()
     {
         TestDriver.RequireTools();
@@ -37,14 +37,14 @@ public sealed class CsiFailoverTests
         await pool.OnAsync(old, "kill -9 $(cat agent.pid)");
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, pool.KubeConfig, pool.Scratch);
         await Eventually.BecomesAsync(() => kubectl.RunAsync("get", "--raw", $"/api/v1/nodes/{old}/proxy/metrics"),
-            page => page.Output.Contains("persistentvolumeclaim=\"data-db-0\"} 300"), JsonCluster.Timeout);
+            page => page.Output.Contains("persistentvolumeclaim=\"data-db-0\"} 300"));
 
         // A client on the old node keeps writing until the disk is taken away.
         var acknowledged = 0;
         var writer = Eventually.BecomesAsync(
             async () => await QueryAsync(old, $"insert into t values ({acknowledged + 1})") is { Length: > 0 } error
                 ? error : $"{++acknowledged}",
-            result => result != $"{acknowledged}", 2 * JsonCluster.Timeout);
+            result => result != $"{acknowledged}");
         await pool.SetLinkAsync(old, isUp: false);
         await api.UntilAsync($"/api/v1/nodes/{old}", node => $"{node.At("spec")}".Contains("unreachable"));
 

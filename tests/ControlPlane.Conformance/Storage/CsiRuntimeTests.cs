@@ -8,7 +8,7 @@ public sealed class CsiRuntimeTests
 {
     private const string Space = "/api/v1/namespaces/default";
 
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task A_read_only_block_volume_is_never_writable_on_either_runtime()
     {
         TestDriver.RequireTools();

@@ -9,7 +9,7 @@ public sealed partial class TenantTests
 {
     private readonly Stack<string> _applied = [];
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task Spark_reads_and_writes_HDFS_while_a_DataNode_is_replaced_and_another_team_has_a_backlog()
     {
         const string InNameNode = "exec -n hdfs namenode-0 --", Shell = "java org.apache.hadoop.fs.FsShell";
@@ -40,7 +40,7 @@ public sealed partial class TenantTests
         await UntilGoneAsync("pods -l spark-role=executor");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task Galera_keeps_every_acknowledged_row_through_a_rolling_restart_in_a_full_queue()
     {
         const string ListMembers = "get pods -l app=galera -o jsonpath={.items[*].metadata.uid}";
@@ -58,11 +58,11 @@ public sealed partial class TenantTests
         var former = (await OkAsync(ListMembers)).Split(' ');
         await OkAsync("rollout restart statefulset/galera");
         await Eventually.BecomesAsync(
-            () => OkAsync(ListMembers), members => members.Split(' ').Except(former).Count() == 3, Deadline);
+            () => OkAsync(ListMembers), members => members.Split(' ').Except(former).Count() == 3);
         await UntilAsync("get pod/galera-0", "1/1");
         var earlier = ValuesAfter("acknowledged ", await OkAsync("logs writer")).Count;
         await Eventually.BecomesAsync(
-            () => OkAsync("logs writer"), log => ValuesAfter("acknowledged ", log).Count > earlier, Deadline);
+            () => OkAsync("logs writer"), log => ValuesAfter("acknowledged ", log).Count > earlier);
         await OkAsync("exec writer -- touch /tmp/stop");
 
         var acknowledged = ValuesAfter("acknowledged ", await LogOfSucceededAsync("writer"));
@@ -84,7 +84,7 @@ public sealed partial class TenantTests
         }
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task Each_Memcached_server_stores_a_value()
     {
         const string AddAndGet = """

@@ -15,8 +15,6 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
     private const string Sums = "sums: {0=150015000, 1=149995000, 2=150005000}";
     private const string Jobs = "manifests/tenants/jobs", Inputs = "tests/ControlPlane.Conformance/Tenants";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(5);
-
     private Kubectl? _kubectl;
     private string _tenant = "";
 
@@ -32,7 +30,7 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
         await UntilGoneAsync("namespaces hdfs galera memcached backlog --ignore-not-found");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task Spark_in_cluster_mode_shuffles_between_two_executors()
     {
         await ConnectAsync("spark");
@@ -40,7 +38,7 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
         await CheckSparkAsync(await LogOfSucceededAsync("spark-cluster-driver"), "recomputed: false");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task Spark_in_client_mode_shuffles_between_two_executors()
     {
         await ConnectAsync("spark");
@@ -48,7 +46,7 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
         await CheckSparkAsync(log, "recomputed: false");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task A_production_Deployment_preempts_a_Spark_executor_and_the_job_still_finishes()
     {
         await ConnectAsync("spark");
@@ -83,7 +81,7 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
         }
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task Flink_starts_its_own_TaskManager_and_sums_a_stream()
     {
         await ConnectAsync("flink");
@@ -96,7 +94,7 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
         await UntilGoneAsync("pods,services,configmaps -l app=sums");
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task Buildbot_runs_each_build_in_a_new_pod()
     {
         const string ListBuilds = """
@@ -121,7 +119,7 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
         AssertAuthorized(await OkAsync("logs deployment/master"));
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task ZooKeeper_on_three_nodes_keeps_a_value_when_its_leader_and_then_all_pods_are_deleted()
     {
         const string Client = "java org.apache.zookeeper.ZooKeeperMain";
@@ -138,7 +136,7 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
         }
     }
 
-    [SlowFact(budgetSeconds: 900)]
+    [SlowFact]
     public async Task The_13_API_calls_of_the_Jenkins_plugin_work_with_fabric8()
     {
         await ConnectAsync("jenkins");
@@ -182,7 +180,7 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
         const string ListModes =
             "for i in 0 1 2; do echo srvr | nc -w 5 zookeeper-$i.zookeeper 2181 | sed -n 's/^Mode: //p'; done";
         var modes = await Eventually.BecomesAsync(() => PollAsync("exec zookeeper-0 -- sh -c", ListModes),
-            text => Lines(text).Order().ToArray() is ["follower", "follower", "leader"], Deadline);
+            text => Lines(text).Order().ToArray() is ["follower", "follower", "leader"]);
         await UntilAsync("get statefulset/zookeeper", "3/3");
         return $"zookeeper-{Array.IndexOf(Lines(modes), "leader")}";
     }
@@ -199,21 +197,20 @@ public sealed partial class TenantTests(TenantCluster cluster, ITestOutputHelper
     {
         Assert.Equal("Succeeded", await Eventually.BecomesAsync(
             () => PollAsync($"get pod {pod} -o jsonpath={{.status.phase}}"),
-            phase => phase is "Succeeded" or "Failed", Deadline));
+            phase => phase is "Succeeded" or "Failed"));
         var log = await OkAsync($"logs {pod}");
         AssertAuthorized(log);
         return log;
     }
 
     private Task<string> UntilQueueRunsAsync(int pods) => Eventually.BecomesAsync(
-        () => PollAsync($"get queue {_tenant} -o jsonpath={{.status.used.pods}}"),
-        count => count == $"{pods}", Deadline);
+        () => PollAsync($"get queue {_tenant} -o jsonpath={{.status.used.pods}}"), count => count == $"{pods}");
 
     private Task<string> UntilGoneAsync(string objects) =>
-        Eventually.BecomesAsync(() => PollAsync($"get {objects} -o name"), names => names.Length == 0, Deadline);
+        Eventually.BecomesAsync(() => PollAsync($"get {objects} -o name"), names => names.Length == 0);
 
     private Task<string> UntilAsync(string command, string expected, params string[] arguments) =>
-        Eventually.BecomesAsync(() => PollAsync(command, arguments), text => text.Contains(expected), Deadline);
+        Eventually.BecomesAsync(() => PollAsync(command, arguments), text => text.Contains(expected));
 
     private Task<string> OkAsync(string command, params string[] arguments) =>
         _kubectl!.OkAsync(["-n", _tenant, .. command.Split(' '), .. arguments]);

@@ -33,8 +33,6 @@ public sealed class VisitedCluster : IAsyncDisposable
         }
         """;
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(240);
-
     private readonly Scratch _scratch = new();
     private readonly int _id = Scratch.FreePorts(1)[0];
     private Task? _started;
@@ -113,21 +111,19 @@ public sealed class VisitedCluster : IAsyncDisposable
     /// <summary>Waits until all servers, nodes and proxies work, and the app has three ready replicas.</summary>
     internal async Task UntilHealthyAsync()
     {
-        await Eventually.BecomesAsync(() => TryRunAsync(Timeout, "member", "list"), list => list.ExitCode == 0
-            && !list.Output.Contains("unreachable") && !list.Output.Contains("full"), Timeout);
+        await Eventually.BecomesAsync(() => TryRunAsync("member", "list"), list => list.ExitCode == 0
+            && !list.Output.Contains("unreachable") && !list.Output.Contains("full"));
         await Eventually.BecomesAsync(() => Api.FindAsync("/api/v1/nodes"), nodes => nodes.Items("items")
-            .Count(node => IsServing(node) && node.Count("spec", "taints") == 0) == 3, Timeout);
+            .Count(node => IsServing(node) && node.Count("spec", "taints") == 0) == 3);
         await Eventually.BecomesAsync(() => Api.FindAsync("/api/v1/namespaces/kube-system/pods"),
-            pods => pods.Items("items").Count(IsServing) == 3, Timeout);
-        await Eventually.BecomesAsync(() => ReplicaNodesAsync(), nodes => nodes.Count == 3, Timeout);
+            pods => pods.Items("items").Count(IsServing) == 3);
+        await Eventually.BecomesAsync(() => ReplicaNodesAsync(), nodes => nodes.Count == 3);
     }
 
     /// <summary>Runs a command of the binary, and returns its output.</summary>
-    internal Task<string> RunAsync(params string[] arguments) => RunAsync(Timeout, arguments);
-
-    internal async Task<string> RunAsync(TimeSpan timeout, params string[] arguments)
+    internal async Task<string> RunAsync(params string[] arguments)
     {
-        var result = await TryRunAsync(timeout, arguments);
+        var result = await TryRunAsync(arguments);
         Assert.True(result.ExitCode == 0, $"controlplane {string.Join(' ', arguments)}: {result}");
         return result.Output;
     }
@@ -186,7 +182,7 @@ public sealed class VisitedCluster : IAsyncDisposable
             ip link add {Switch} address 0a:00:00:00:00:01 up type bridge; ip address add {Network}.254/24 dev {Switch}
             '{BinaryProcess.BinaryPath}' init --data seed --hosts {string.Join(',', Hosts.Select(host => host.Address))}
             """,
-        ], Timeout);
+        ]);
         Assert.True(created.ExitCode == 0, $"{created}");
         var keys = PkiDirectory.OpenOrCreate(_scratch["seed"], [], TimeProvider.System);
         var urls = Hosts.ConvertAll(host => new Uri($"https://{host.Address}:6443"));
@@ -199,7 +195,7 @@ public sealed class VisitedCluster : IAsyncDisposable
         foreach (var host in Hosts) await host.FormatDiskAsync(_scratch["seed"]);
         foreach (var host in Hosts) await host.BootAsync(InitialCluster);
         await Eventually.UntilAsync(
-            () => Hosts.TrueForAll(host => host.Output.AsSpan().Count("Ready: ") >= 2), () => Output, Timeout);
+            () => Hosts.TrueForAll(host => host.Output.AsSpan().Count("Ready: ") >= 2), () => Output);
 
         Api = new(KubeConfig);
         await Kubectl.OkAsync("label", "nodes", "--all", "controlplane.dev/ingress=true");
@@ -223,7 +219,7 @@ public sealed class VisitedCluster : IAsyncDisposable
         ServiceAddress = (await Api.FindAsync("/api/v1/namespaces/default/services/shop")).Text("spec", "clusterIP");
     }
 
-    private Task<Finished> TryRunAsync(TimeSpan timeout, params string[] arguments) => BinaryProcess.RunAsync(
+    private Task<Finished> TryRunAsync(params string[] arguments) => BinaryProcess.RunAsync(
         BinaryProcess.BinaryPath, _scratch.DirectoryPath,
-        new Dictionary<string, string> { ["KUBECONFIG"] = KubeConfig }, arguments, timeout);
+        new Dictionary<string, string> { ["KUBECONFIG"] = KubeConfig }, arguments);
 }

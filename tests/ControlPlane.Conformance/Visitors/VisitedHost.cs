@@ -17,8 +17,6 @@ internal sealed class VisitedHost : IAsyncDisposable
     // The target of that ioctl. Only the host's disk has this file, so no other file system can be shut down.
     private const string DiskMarker = "disk/host-disk";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-
     private readonly int _number;
     private readonly string _switch;
     private readonly string _directory;
@@ -73,7 +71,7 @@ internal sealed class VisitedHost : IAsyncDisposable
             "sh", "-e", $"{AppContext.BaseDirectory}/Visitors/host.sh",
             BinaryProcess.BinaryPath, Name, Address, cluster, $"{HostLimits.MemoryBytes}", _directory,
         ]);
-        await _init.WaitForLineAsync("waits for its cable", Timeout);
+        await _init.WaitForLineAsync("waits for its cable");
         await ShellAsync(
             $"ip link add {Cable} up type veth peer name eth0 address 0a:00:00:00:01:0{_number} netns {_init.Id}");
         await SetLinkAsync(isUp: true);
@@ -90,7 +88,7 @@ internal sealed class VisitedHost : IAsyncDisposable
         await ShellAsync($"ip link delete {Cable} || true");
         DropUnsyncedWrites();
         _init.KillTree();
-        await _init.WaitForExitAsync(Timeout);
+        await _init.WaitForExitAsync();
         _earlierOutput += _init.Output;
         await _init.DisposeAsync();
         _init = null;
@@ -217,7 +215,7 @@ internal sealed class VisitedHost : IAsyncDisposable
 
     private async Task RunAsync(string program, params string[] arguments)
     {
-        var result = await BinaryProcess.RunAsync(program, _directory, null, arguments, Timeout);
+        var result = await BinaryProcess.RunAsync(program, _directory, null, arguments);
         Assert.True(result.ExitCode == 0, $"{Name}: {arguments[^1]}: {result}");
     }
 }

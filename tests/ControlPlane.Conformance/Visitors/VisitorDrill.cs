@@ -16,7 +16,7 @@ internal sealed class VisitorDrill(VisitedCluster cluster, ITestOutputHelper out
     /// <summary>This also opens the proxies' connections to all replicas.</summary>
     public static async Task UntilAllPathsWorkAsync(Visits visits) =>
         await Eventually.BecomesAsync(() => visits.BetweenAsync(visits.Now, visits.Now + TimeSpan.FromSeconds(1)),
-            sample => sample.Count > 0 && sample.TrueForAll(visit => visit.Failure is null), JsonCluster.Timeout);
+            sample => sample.Count > 0 && sample.TrueForAll(visit => visit.Failure is null));
 
     /// <returns>The time until the other hosts had three ready replicas, if the fault stops a node.</returns>
     public async Task<TimeSpan> RunAsync(Fault fault)
@@ -96,7 +96,7 @@ internal sealed class VisitorDrill(VisitedCluster cluster, ITestOutputHelper out
         var clock = Stopwatch.StartNew();
         using var api = cluster.ApiOf(cluster.Hosts.First(host => host != victim));
         await Eventually.BecomesAsync(() => cluster.ReplicaNodesAsync(api),
-            nodes => nodes.Count(node => node != victim.Name) == 3, JsonCluster.Timeout);
+            nodes => nodes.Count(node => node != victim.Name) == 3);
         return clock.Elapsed;
     }
 

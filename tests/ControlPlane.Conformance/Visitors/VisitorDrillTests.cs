@@ -7,25 +7,23 @@ namespace ControlPlane.Conformance.Visitors;
 [Trait("Runs", "Alone")]
 public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper output) : IClassFixture<VisitedCluster>
 {
-    private const int Budget = 900;
-
     private static readonly TimeSpan ClockStep = TimeSpan.FromMinutes(3);
 
     private readonly VisitorDrill _drill = new(cluster, output);
 
-    [SlowFact(Budget)]
+    [SlowFact]
     public Task A_followers_peer_port_is_cut() =>
         DrillAsync(new((host, isCut) => host.SetPeerPortAsync(!isCut)) { RollsOut = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     public Task A_disk_is_full() => DrillAsync(new(FillDiskAsync) { RollsOut = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task A_followers_host_loses_power() => DrillAsync(new(cluster.SetOffAsync) { StopsNode = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public async Task A_host_loses_power_while_pod_traffic_is_encrypted()
@@ -46,28 +44,28 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
             await cluster.Kubectl.OkAsync("patch", "-n", "kube-system", "configmap", "controlplane-features", "-p",
                 $$"""{"data": {"pod-encryption": "{{encryption}}"} }""");
             await Eventually.BecomesAsync(() => cluster.Kubectl.OkAsync("get", "nodes", "-o", "yaml"),
-                nodes => nodes.AsSpan().Count("wireguard-key:") == keyCount, VisitorDrill.FaultDuration);
+                nodes => nodes.AsSpan().Count("wireguard-key:") == keyCount);
             foreach (var host in cluster.Hosts)
             {
                 var probe = $"/api/v1/nodes/{host.Name}/proxy/metrics/network";
                 await Eventually.BecomesAsync(() => cluster.Kubectl.RunAsync("get", "--raw", probe),
-                    run => run.ExitCode == 0 && !run.Output.Contains("} 0"), VisitorDrill.FaultDuration);
+                    run => run.ExitCode == 0 && !run.Output.Contains("} 0"));
             }
         }
     }
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task The_leaders_peer_port_is_cut() =>
         DrillAsync(new((host, isCut) => host.SetPeerPortAsync(!isCut)) { IsOnLeader = true, RollsOut = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task A_link_is_cut() => DrillAsync(new((host, isCut) => host.SetLinkAsync(!isCut)) { StopsNode = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task The_leaders_disk_hangs() => DrillAsync(new((host, isHung) => host.SetDiskHungAsync(isHung))
@@ -78,46 +76,46 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
         StallsWrites = true,
     });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task The_leader_is_paused() =>
         DrillAsync(new((host, isPaused) => host.SetServerPausedAsync(isPaused)) { IsOnLeader = true, RollsOut = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task An_agent_is_killed() =>
         DrillAsync(new((host, isKilled) => host.SetAgentKilledAsync(isKilled)) { StopsNode = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task Pods_fill_the_CPU_of_every_host() => DrillAsync(new((_, isBusy) =>
         SetHogsAsync(isBusy, "cpu: 500m", "for i in 1 2 3 4; do busybox yes >/dev/null & done; wait")));
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task Pods_fill_the_memory_of_every_host() => DrillAsync(new((_, isBusy) =>
         SetHogsAsync(isBusy, "memory: 1Gi", "while :; do busybox tail /dev/zero; sleep 1; done")));
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task The_leaders_clock_steps_forward() => DrillAsync(new(StepClock(ClockStep)) { IsOnLeader = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task The_leaders_clock_steps_back() => DrillAsync(new(StepClock(-ClockStep)) { IsOnLeader = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public Task A_host_is_drained_and_rebooted() => DrillAsync(new(DrainAsync) { StopsNode = true });
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public async Task Production_recovers_from_a_lost_host_as_fast_in_a_full_cluster_as_in_an_empty_one()
@@ -136,7 +134,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
         Assert.InRange(whenFull, TimeSpan.Zero, whenEmpty + BatchBacklog.GracePeriod + imprecision);
     }
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "visitors")]
     public async Task After_each_host_is_drained_in_turn_the_replicas_spread_again_without_a_failed_request()
@@ -156,7 +154,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
         var drainedAt = visits.Now;
         Assert.DoesNotContain(cluster.Hosts[^1].Name, await cluster.ReplicaNodesAsync());
         await Eventually.BecomesAsync(() => cluster.ReplicaNodesAsync(),
-            nodes => nodes.Count == 3 && nodes.Distinct().Count() == 3, TimeSpan.FromMinutes(5));
+            nodes => nodes.Count == 3 && nodes.Distinct().Count() == 3);
         output.WriteLine($"spread again after {(visits.Now - drainedAt).TotalSeconds:0} s");
         await cluster.Api.UntilAsync("/api/v1/namespaces/default/pods?labelSelector=controlplane.dev/app=shop",
             pods => pods.Count("items") == 3);
@@ -186,7 +184,7 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
             var ballast = $"{{metadata: {{generateName: ballast-}}, data: {{a: {new string('a', 1_000_000)}}}}}";
             for (var count = 0; count < 6; count++) await api.CreateAsync(ConfigMaps, ballast);
             return await cluster.RunAsync("member", "list");
-        }, list => list.Contains("disk full"), JsonCluster.Timeout);
+        }, list => list.Contains("disk full"));
         await api.UntilAsync($"/api/v1/nodes/{host.Name}", node => node.Count("spec", "taints") > 0);
     }
 

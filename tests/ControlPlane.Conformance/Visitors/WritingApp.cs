@@ -17,8 +17,6 @@ public sealed class WritingApp : IAsyncDisposable
     private const string Members = "controlplane.dev/database-member";
     private const string Psql = "/usr/lib/postgresql/17/bin/psql";
 
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
-
     private readonly FakeRegistry _hub = new();
     private IAsyncDisposable? _registry;
     private BinaryProcess? _relay;
@@ -39,8 +37,8 @@ public sealed class WritingApp : IAsyncDisposable
     {
         await Cluster.UntilHealthyAsync();
         var members = await Eventually.BecomesAsync(() => ListMembersAsync(),
-            pods => pods.Count(VisitedCluster.IsServing) == 3 && pods.Count(IsPrimary) == 1, Timeout);
-        await Eventually.UntilAsync(() => Holders.Count == 1, () => $"{Holders.Count} hosts hold the address", Timeout);
+            pods => pods.Count(VisitedCluster.IsServing) == 3 && pods.Count(IsPrimary) == 1);
+        await Eventually.UntilAsync(() => Holders.Count == 1, () => $"{Holders.Count} hosts hold the address");
         return Cluster.Hosts.Single(host => host.Name == members.Single(IsPrimary).Text("spec", "nodeName"));
     }
 
@@ -50,7 +48,7 @@ public sealed class WritingApp : IAsyncDisposable
         if (await Cluster.LeaderAsync() != host) await Cluster.RunAsync("move-leader", host.Name);
         var others = Cluster.Hosts.Where(other => other != host).Select(other => other.Name).ToList();
         await Cluster.Kubectl.OkAsync(["cordon", .. others]);
-        await Eventually.UntilAsync(() => Holders.SequenceEqual([host]), () => "a cordoned node holds it", Timeout);
+        await Eventually.UntilAsync(() => Holders.SequenceEqual([host]), () => "a cordoned node holds it");
         await Cluster.Kubectl.OkAsync(["uncordon", .. others]);
     }
 
@@ -63,7 +61,7 @@ public sealed class WritingApp : IAsyncDisposable
         {
             copies = await Task.WhenAll(members.Select(ReadCopyAsync));
             return copies.Length == 3 && copies.All(copies[0].SetEquals);
-        }, () => $"the members differ, with {string.Join(", ", copies.Select(copy => copy.Count))} rows", Timeout);
+        }, () => $"the members differ, with {string.Join(", ", copies.Select(copy => copy.Count))} rows");
         return copies[0];
     }
 
@@ -88,8 +86,7 @@ public sealed class WritingApp : IAsyncDisposable
     internal async Task<VisitedHost> UntilReplacedAsync(VisitedHost former)
     {
         using var api = Cluster.ApiOf(Cluster.Hosts.First(host => host != former));
-        var members = await Eventually.BecomesAsync(
-            () => ListMembersAsync(api), pods => pods.Exists(IsSuccessor), Timeout);
+        var members = await Eventually.BecomesAsync(() => ListMembersAsync(api), pods => pods.Exists(IsSuccessor));
         return Cluster.Hosts.Single(host => host.Name == members.Single(IsSuccessor).Text("spec", "nodeName"));
 
         bool IsSuccessor(JsonObject pod) => IsPrimary(pod) && pod.Text("spec", "nodeName") != former.Name;
@@ -130,8 +127,7 @@ public sealed class WritingApp : IAsyncDisposable
         ];
 
         // A pod stays ready through a lost quorum or a short fault, after which its agent must first reconnect.
-        var rows = await Eventually.BecomesAsync(
-            () => Cluster.Kubectl.RunAsync(query), run => run.ExitCode == 0, Timeout);
+        var rows = await Eventually.BecomesAsync(() => Cluster.Kubectl.RunAsync(query), run => run.ExitCode == 0);
         return [.. rows.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(row => long.Parse(row))];
     }
 
@@ -168,7 +164,7 @@ public sealed class WritingApp : IAsyncDisposable
         _registry = registry;
         _relay = BinaryProcess.Start("socat", Cluster.Scratch.DirectoryPath, null,
             ["-d", "-d", "UNIX-LISTEN:registry.sock,fork", $"TCP:{mirror}"]);
-        await _relay.WaitForLineAsync("listening on", Timeout);
+        await _relay.WaitForLineAsync("listening on");
         return mirror;
     }
 }

@@ -1,3 +1,5 @@
+using ControlPlane.Harness;
+
 namespace ControlPlane.Conformance.Visitors;
 
 /// <summary>
@@ -8,7 +10,6 @@ namespace ControlPlane.Conformance.Visitors;
 public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
     : IClassFixture<WritingApp>, IAsyncDisposable
 {
-    private const int Budget = 1500;
     private const double PageSecondsMax = 5, WriteSecondsMax = 35, DrainSecondsMax = 10, ResignSecondsMax = 60;
     private const string CurrentSegment = "pg_walfile_name(pg_current_wal_lsn())";
 
@@ -18,7 +19,7 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
 
     private readonly VisitedCluster _cluster = app.Cluster;
 
-    [SlowFact(Budget)]
+    [SlowFact]
     public async Task The_host_of_the_leader_the_primary_and_the_address_loses_power()
     {
         await app.EnsureStartedAsync();
@@ -34,28 +35,28 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         Assert.Contains($"Down: server/{victim.Name} is unreachable", _cluster.Inbox.Text);
     }
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-crashes")]
     public Task Each_host_loses_power() =>
         OnEachHostAsync(_cluster.SetOffAsync, VisitorDrill.FaultDuration, WriteSecondsMax);
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-crashes")]
     public Task Each_host_is_partitioned() => OnEachHostAsync(CutAsync, VisitorDrill.FaultDuration, WriteSecondsMax);
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-planned")]
     public Task Each_host_is_drained() => OnEachHostAsync(DrainAsync, MaintenanceDuration, DrainSecondsMax);
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-planned")]
     public Task Each_host_is_rebooted() => OnEachHostAsync(ShutDownAsync, MaintenanceDuration, WriteSecondsMax);
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-planned")]
     public async Task The_servers_lose_their_quorum()
@@ -68,7 +69,7 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         Assert.Equal([victim], app.Holders);
     }
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-seeded")]
     public async Task After_ten_minutes_of_seeded_faults_all_members_have_the_same_rows_and_every_acknowledged_one()
@@ -93,32 +94,32 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         });
     }
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-crashes")]
     public Task The_primary_resigns_when_its_disk_is_full() =>
         DisablePrimaryAsync((host, isOn) => host.SetDiskFullAsync(isOn));
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-crashes")]
     public Task The_primary_resigns_when_its_disk_hangs() =>
         DisablePrimaryAsync((host, isOn) => host.SetDiskHungAsync(isOn));
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-crashes")]
     public Task The_primary_resigns_when_its_tunnel_is_blocked() =>
         DisablePrimaryAsync((host, isOn) => host.SetTunnelBlockedAsync(isOn));
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-crashes")]
     public Task The_primary_resigns_when_its_postmaster_is_stopped() =>
         DisablePrimaryAsync((host, isOn) => isOn ? StopPostmasterAsync(host, isStopped: true) : Task.CompletedTask);
 
     // The former primary responds again just after the promotion, while clients still have connections to it.
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-crashes")]
     public async Task Clients_leave_a_primary_that_returns_from_a_partition_of_26_seconds()
@@ -131,7 +132,7 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         Assert.NotEqual(victim, await app.UntilHealthyAsync());
     }
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-crashes")]
     public async Task A_former_primary_rejoins_after_2_GB_of_WAL()
@@ -150,18 +151,18 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         });
     }
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-needless")]
     public Task No_failover_follows_when_all_postmasters_are_stopped() => DisableAllAsync(StopPostmasterAsync);
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-needless")]
     public Task No_failover_follows_when_all_tunnels_are_blocked() =>
         DisableAllAsync((host, isOn) => host.SetTunnelBlockedAsync(isOn));
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-needless")]
     public async Task No_row_is_lost_when_all_disks_are_full()
@@ -172,14 +173,14 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         await VisitAsync(visits => HoldOnAllAsync(visits, (host, isOn) => host.SetDiskFullAsync(isOn)));
     }
 
-    [SlowFact(Budget)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "failover-needless")]
     public Task No_failover_follows_ten_minutes_of_overload_with_all_connections_in_use() =>
         RequireSamePrimaryAsync(async _ =>
         {
-            var summary = await _cluster.RunAsync(
-                TimeSpan.FromMinutes(15), "app", "run", "-a", "orders", "python3 /orders.py overload 10");
+            TestTimeout.RaiseTo(TimeSpan.FromMinutes(15));
+            var summary = await _cluster.RunAsync("app", "run", "-a", "orders", "python3 /orders.py overload 10");
             output.WriteLine($"  {summary.Trim()}");
             Assert.Contains("commits in 10 minutes, no free connection in 10", summary);
         });

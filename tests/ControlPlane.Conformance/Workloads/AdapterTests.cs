@@ -8,16 +8,14 @@ public sealed class AdapterTests
     private const string Queue =
         "type: External, external: {metric: {name: queue}, target: {type: AverageValue, averageValue: 10}}";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
-
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     [Trait("FeatureOff", "extended-autoscaling"), Trait("FeatureOn", "extended-autoscaling")]
     public async Task A_custom_kind_scales_on_an_adapter_and_keeps_its_budget_while_another_adapter_hangs()
     {
         using var scratch = new Scratch();
         await using var server = BinaryProcess.Start(
             scratch.DirectoryPath, $"server --name s --data s --listen 127.0.0.1:{Scratch.FreePorts(1)[0]}".Split(' '));
-        await server.WaitForLineAsync("Ready: ", Deadline);
+        await server.WaitForLineAsync("Ready: ");
         await using var agent = MockAdapter.StartAgent(scratch, scratch["s/kubeconfig"]);
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["s/kubeconfig"], scratch);
         await using var adapter = await MockAdapter.StartAsync("default");
@@ -25,7 +23,7 @@ public sealed class AdapterTests
         adapter.Serve(MockAdapter.Custom, "metrics/stuck", "hang");
         await CreateAsync([MockAdapter.Definition("Worker"), .. adapter.Deployment,
             adapter.ApiService(MockAdapter.External), adapter.ApiService(MockAdapter.Custom)]);
-        await kubectl.OkAsync("wait", "apiservice", "--all", "--for=condition=Available", "--timeout=80s");
+        await kubectl.OkAsync("wait", "apiservice", "--all", "--for=condition=Available");
         await CreateAsync([Worker("idle"), Worker("busy")]);
         var uid = await kubectl.OkAsync("get", "worker/busy", "-o", "jsonpath={.metadata.uid}");
 
@@ -33,7 +31,7 @@ public sealed class AdapterTests
         await CreateAsync(Enumerable.Range(0, 100).Select(index => Autoscaler($"stuck-{index}", "idle",
             "type: Object, object: {describedObject: {apiVersion: v1, kind: Namespace, name: default}, "
             + "metric: {name: stuck}, target: {type: Value, value: 1}}")));
-        await Eventually.UntilAsync(() => !adapter.Requests.IsEmpty, () => "the adapter was not called", Deadline);
+        await Eventually.UntilAsync(() => !adapter.Requests.IsEmpty, () => "the adapter was not called");
         await CreateAsync([
             "{apiVersion: v1, kind: Pod, metadata: {name: busy-0, labels: {app: worker}, ownerReferences: "
                 + $"[{{apiVersion: example.com/v1, kind: Worker, name: busy, uid: '{uid}', controller: true}}]}}, "
@@ -41,16 +39,16 @@ public sealed class AdapterTests
             "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: busy}, "
                 + "spec: {maxUnavailable: 1, selector: {matchLabels: {app: worker}}}}",
             Autoscaler("queue", "busy", Queue)]);
-        await kubectl.OkAsync("wait", "worker/busy", "--for=jsonpath={.spec.size}=3", "--timeout=60s");
-        await kubectl.OkAsync("wait", "pdb/busy", "--for=jsonpath={.status.desiredHealthy}=2", "--timeout=60s");
+        await kubectl.OkAsync("wait", "worker/busy", "--for=jsonpath={.spec.size}=3");
+        await kubectl.OkAsync("wait", "pdb/busy", "--for=jsonpath={.status.desiredHealthy}=2");
         await Eventually.BecomesAsync(
-            () => kubectl.OkAsync("get", "hpa/queue"), shown => shown.Contains("30/10 (avg)"), Deadline);
+            () => kubectl.OkAsync("get", "hpa/queue"), shown => shown.Contains("30/10 (avg)"));
 
         await kubectl.OkAsync("-n", "kube-system", "patch", "configmap/controlplane-features",
             "-p", """{"data":{"extended-autoscaling":"false"}}""");
         await CreateAsync([Autoscaler("disabled", "busy", Queue)]);
         await Eventually.BecomesAsync(() => kubectl.OkAsync("get", "hpa/disabled", "-o", "jsonpath={.status}"),
-            status => status.Contains("feature enable extended-autoscaling"), Deadline);
+            status => status.Contains("feature enable extended-autoscaling"));
         await kubectl.OkAsync("delete", "pod/adapter");
 
         Task CreateAsync(IEnumerable<string> objects) => kubectl.OkWithInputAsync(

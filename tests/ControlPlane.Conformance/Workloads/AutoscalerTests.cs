@@ -5,8 +5,6 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>Horizontal pod autoscaling against real load.</summary>
 public sealed class AutoscalerTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
-
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
     public async Task Autoscale_keeps_a_deployment_within_its_bounds(string version)
@@ -20,17 +18,15 @@ public sealed class AutoscalerTests(DevServer server) : IClassFixture<DevServer>
             "horizontalpodautoscaler.autoscaling/web autoscaled",
             await RunAsync("autoscale", "deployment", "web", "--min=2", "--max=5", "--cpu-percent=50"));
         await Eventually.BecomesAsync(() => RunAsync("get", "hpa", "web"), shown => System.Text.RegularExpressions.Regex
-            .IsMatch(shown, @"web\s+Deployment/web\s+cpu: <unknown>/50%\s+2\s+5\s+[12]\s"), Deadline);
+            .IsMatch(shown, @"web\s+Deployment/web\s+cpu: <unknown>/50%\s+2\s+5\s+[12]\s"));
         await Eventually.BecomesAsync(
-            () => RunAsync("get", "deployment", "web", "-o", "jsonpath={.spec.replicas}"), shown => shown == "2",
-            Deadline);
+            () => RunAsync("get", "deployment", "web", "-o", "jsonpath={.spec.replicas}"), shown => shown == "2");
         await Eventually.BecomesAsync(() => RunAsync("describe", "hpa", "web"),
-            shown => shown.Contains("New size: 2; reason: Current number of replicas below Spec.MinReplicas"),
-            Deadline);
+            shown => shown.Contains("New size: 2; reason: Current number of replicas below Spec.MinReplicas"));
         await kubectl.OkAsync("delete", "namespace", space);
     }
 
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task A_busy_application_gets_more_pods()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
@@ -39,7 +35,7 @@ public sealed class AutoscalerTests(DevServer server) : IClassFixture<DevServer>
         await kubectl.OkAsync("set", "resources", "deployment/busy", "--requests=cpu=10m");
         await kubectl.OkAsync("autoscale", "deployment", "busy", "--min=1", "--max=2", "--cpu-percent=50");
         await Eventually.BecomesAsync(() => kubectl.OkAsync("describe", "hpa", "busy"), shown => shown.Contains(
-            "New size: 2; reason: cpu resource utilization (percentage of request) above target"), Deadline);
+            "New size: 2; reason: cpu resource utilization (percentage of request) above target"));
         await kubectl.OkAsync("delete", "deployment,hpa", "busy");
     }
 }

@@ -13,18 +13,16 @@ public sealed class DaemonSetTests(DevServer server) : IClassFixture<DevServer>
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
 
         await RunAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "examples", "daemonset.yaml"));
-        Assert.Contains(
-            "successfully rolled out", await RunAsync("rollout", "status", "daemonset/watchman", "--timeout=60s"));
+        Assert.Contains("successfully rolled out", await RunAsync("rollout", "status", "daemonset/watchman"));
         Assert.Matches(@"watchman\s+1\s+1\s+1\s+1\s+1\s+<none>\s+\d+s", await RunAsync("get", "daemonset", "watchman"));
 
         await RunAsync("set", "image", "daemonset/watchman", "watchman=two");
-        Assert.Contains(
-            "successfully rolled out", await RunAsync("rollout", "status", "daemonset/watchman", "--timeout=60s"));
+        Assert.Contains("successfully rolled out", await RunAsync("rollout", "status", "daemonset/watchman"));
         Assert.Matches(@"REVISION\s+CHANGE-CAUSE\s+1\s+<none>\s+2\s+<none>",
             await RunAsync("rollout", "history", "daemonset/watchman"));
 
         Assert.Contains("rolled back", await RunAsync("rollout", "undo", "daemonset/watchman"));
-        await RunAsync("rollout", "status", "daemonset/watchman", "--timeout=60s");
+        await RunAsync("rollout", "status", "daemonset/watchman");
         Assert.Equal("busybox", await RunAsync(
             "get", "daemonset", "watchman", "-o", "jsonpath={.spec.template.spec.containers[0].image}"));
         await kubectl.OkAsync("delete", "namespace", space);

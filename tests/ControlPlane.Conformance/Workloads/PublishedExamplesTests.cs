@@ -18,7 +18,7 @@ public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<Dev
             "job.batch/pi created\n", await kubectl.OkAsync("-n", space, "apply", "-f", Example("pi-job.yaml")));
         Assert.Equal(
             "job.batch/pi unchanged\n", await kubectl.OkAsync("-n", space, "apply", "-f", Example("pi-job.yaml")));
-        await kubectl.OkAsync("-n", space, "wait", "--for=condition=complete", "job/pi", "--timeout=60s");
+        await kubectl.OkAsync("-n", space, "wait", "--for=condition=complete", "job/pi");
         Assert.StartsWith("3.14159", await kubectl.OkAsync("-n", space, "logs", "job/pi"));
 
         var wide = await kubectl.OkAsync("-n", space, "get", "jobs,pods,cronjobs", "-o", "wide");
@@ -34,7 +34,7 @@ public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<Dev
 
         Assert.Contains("deleted", await kubectl.OkAsync("-n", space, "delete", "job", "pi"));
         await Eventually.BecomesAsync(() => kubectl.OkAsync("-n", space, "get", "pods", "-o", "name"),
-            pods => pods.Length == 0, TimeSpan.FromSeconds(30));
+            pods => pods.Length == 0);
     }
 
     [Theory]
@@ -44,23 +44,22 @@ public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<Dev
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = await CreateHelloAsync(kubectl, "hello-" + version.Replace('.', '-'));
         await kubectl.OkAsync("-n", space, "create", "job", "--from=cronjob/hello", "manual");
-        await kubectl.OkAsync("-n", space, "wait", "--for=condition=complete", "job/manual", "--timeout=60s");
+        await kubectl.OkAsync("-n", space, "wait", "--for=condition=complete", "job/manual");
         Assert.Contains("Hello from the Kubernetes cluster", await kubectl.OkAsync("-n", space, "logs", "job/manual"));
         Assert.Matches(@"hello\s+\* \* \* \* \*\s+<none>\s+False\s+\d+\s+",
             await kubectl.OkAsync("-n", space, "get", "cronjob", "hello"));
         await kubectl.OkAsync("delete", "namespace", space);
     }
 
-    [SlowFact(budgetSeconds: 240)]
+    [SlowFact]
     public async Task The_cronjob_hello_runs_on_the_minute()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
         var space = await CreateHelloAsync(kubectl, "hello-minute");
         var job = await Eventually.BecomesAsync(
-            () => kubectl.OkAsync("-n", space, "get", "jobs", "-o", "name"),
-            jobs => jobs.Contains("job.batch/hello-"), TimeSpan.FromSeconds(90));
+            () => kubectl.OkAsync("-n", space, "get", "jobs", "-o", "name"), jobs => jobs.Contains("job.batch/hello-"));
         var name = job.Split('\n').First(line => line.StartsWith("job.batch/hello-"));
-        await kubectl.OkAsync("-n", space, "wait", "--for=condition=complete", name, "--timeout=60s");
+        await kubectl.OkAsync("-n", space, "wait", "--for=condition=complete", name);
         Assert.Contains("Hello from the Kubernetes cluster", await kubectl.OkAsync("-n", space, "logs", name));
         Assert.Matches(@"hello\s+\* \* \* \* \*\s+<none>\s+False\s+\d+\s+\d+s\s+",
             await kubectl.OkAsync("-n", space, "get", "cronjob", "hello"));

@@ -5,12 +5,10 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>Rolls out and rolls back a StatefulSet with kubectl.</summary>
 public sealed class StatefulSetTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
-    [SlowFact(budgetSeconds: 120)]
+    [SlowFact]
     public Task Deleting_all_pods_returns() => DeleteAllPodsAsync("delete", runs: 2);
 
-    [SlowFact(budgetSeconds: 1200)]
+    [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "operators")]
     public Task Deleting_all_pods_returns_in_100_of_100_runs() =>
@@ -49,30 +47,29 @@ public sealed class StatefulSetTests(DevServer server) : IClassFixture<DevServer
                     command: ["/bin/sh", "-c", "sleep 3600"]
             """);
         Assert.Equal("statefulset.apps/member created\n", await RunAsync("apply", "-f", file));
-        await RunAsync("rollout", "status", "statefulset/member", "--timeout=60s");
+        await RunAsync("rollout", "status", "statefulset/member");
         Assert.Matches(@"member\s+2/2\s+\d+s", await RunAsync("get", "statefulset", "member"));
         Assert.Equal("pod/member-0\npod/member-1\n", await RunAsync("get", "pods", "-o", "name"));
 
         Assert.Equal(
             "statefulset.apps/member image updated\n", await RunAsync("set", "image", "statefulset/member", "one=two"));
-        await RunAsync("rollout", "status", "statefulset/member", "--timeout=60s");
+        await RunAsync("rollout", "status", "statefulset/member");
         Assert.Matches(@"REVISION\s+CHANGE-CAUSE\s+1\s+<none>\s+2\s+<none>",
             await RunAsync("rollout", "history", "statefulset/member"));
 
         Assert.Equal("statefulset.apps/member rolled back\n", await RunAsync("rollout", "undo", "statefulset/member"));
-        await RunAsync("rollout", "status", "statefulset/member", "--timeout=60s");
+        await RunAsync("rollout", "status", "statefulset/member");
         Assert.Equal("one one", await RunAsync("get", "pods", "-o", "jsonpath={.items[*].spec.containers[0].image}"));
 
         Assert.Equal(
             "statefulset.apps/member restarted\n", await RunAsync("rollout", "restart", "statefulset/member"));
-        await RunAsync("rollout", "status", "statefulset/member", "--timeout=60s");
+        await RunAsync("rollout", "status", "statefulset/member");
         Assert.Equal("statefulset.apps/member scaled\n", await RunAsync("scale", "statefulset/member", "--replicas=1"));
-        await Eventually.BecomesAsync(
-            () => RunAsync("get", "pods", "-o", "name"), left => left == "pod/member-0\n", Deadline);
+        await Eventually.BecomesAsync(() => RunAsync("get", "pods", "-o", "name"), left => left == "pod/member-0\n");
 
         await RunAsync("delete", "statefulset", "member");
         await Eventually.BecomesAsync(
-            () => RunAsync("get", "controllerrevisions,pods", "-o", "name"), left => left.Length == 0, Deadline);
+            () => RunAsync("get", "controllerrevisions,pods", "-o", "name"), left => left.Length == 0);
     }
 
     private async Task DeleteAllPodsAsync(string space, int runs)
@@ -95,8 +92,8 @@ public sealed class StatefulSetTests(DevServer server) : IClassFixture<DevServer
         {
             await Eventually.BecomesAsync(
                 () => kubectl.OkAsync("-n", space, "get", "pods", "-o", "jsonpath={.items[*].status.phase}"),
-                phases => phases == "Running Running Running", Deadline);
-            var deleted = await kubectl.RunAsync("-n", space, "delete", "pods", "--all", "--timeout=45s");
+                phases => phases == "Running Running Running");
+            var deleted = await kubectl.RunAsync("-n", space, "delete", "pods", "--all");
             Assert.True(deleted.ExitCode == 0, $"run {run}: {deleted}");
         }
 

@@ -5,8 +5,6 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>Tests pod and node metrics end to end, from the processes to <c>kubectl top</c>.</summary>
 public sealed class TopTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
     public async Task Top_shows_pod_and_node_usage(string version)
@@ -27,6 +25,6 @@ public sealed class TopTests(DevServer server) : IClassFixture<DevServer>
 
         async Task ShowsAsync(string pattern, params string[] arguments) => await Eventually.BecomesAsync(
             async () => (await kubectl.RunAsync(["-n", space, .. arguments])).ToString(),
-            shown => System.Text.RegularExpressions.Regex.IsMatch(shown, pattern), Deadline);
+            shown => System.Text.RegularExpressions.Regex.IsMatch(shown, pattern));
     }
 }

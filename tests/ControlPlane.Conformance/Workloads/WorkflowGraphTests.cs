@@ -4,7 +4,7 @@ namespace ControlPlane.Conformance.Workloads;
 
 public sealed class WorkflowGraphTests(DevServer server) : IClassFixture<DevServer>
 {
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task The_graph_follows_a_run_and_leads_to_the_log_of_each_step()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);

@@ -4,7 +4,7 @@ namespace ControlPlane.Conformance.Workloads;
 
 public sealed class WorkflowResultsTests(DevServer server) : IClassFixture<DevServer>
 {
-    [SlowFact(budgetSeconds: 180)]
+    [SlowFact]
     public async Task Outputs_stay_text_and_buttons_stop_and_retry_a_run()
     {
         const string Title = """<i id=injected>"$(WORKFLOW_RUN)"</i>""";

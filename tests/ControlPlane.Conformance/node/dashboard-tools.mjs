@@ -19,7 +19,9 @@ const browser = await chromium.launch({
 });
 // The servers' certificates are issued by the test cluster's CA.
 const context = await browser.newContext({ viewport: desktop, ignoreHTTPSErrors: true });
-context.setDefaultTimeout(60_000);
+// As TestTimeout.Flag: a little less than the test waits, so that this script reports its own error.
+const timeoutMs = 950 * Number(process.env.CONTROLPLANE_TEST_TIMEOUT_SECONDS || 300);
+context.setDefaultTimeout(timeoutMs);
 const errors = [];
 const requested = [];
 context.on("weberror", (failure) => errors.push(failure.error().message));
@@ -90,7 +92,7 @@ const commands = {
   "not-loaded": (name) => assert.deepEqual(requested.filter((url) => url.includes(name)), []),
   // Waits until the visible text of an element matches a regular expression.
   async match(selector, pattern) {
-    const deadline = Date.now() + 60_000;
+    const deadline = Date.now() + timeoutMs;
     while (!new RegExp(pattern, "s").test(await page.locator(selector).innerText())) {
       assert.ok(Date.now() < deadline, `no match in: ${await page.locator(selector).innerText()}`);
       await page.evaluate(() => new Promise((resolve) => setTimeout(resolve, 100)));

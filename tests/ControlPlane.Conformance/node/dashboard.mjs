@@ -28,7 +28,9 @@ import { createInterface } from "node:readline";
 import { chromium } from "playwright-core";
 
 const [executablePath, link, folder] = process.argv.slice(2);
-const waitOptions = { timeout: 60_000 };
+// As TestTimeout.Flag: a little less than the test waits, so that this script reports its own error.
+const timeoutMs = 950 * Number(process.env.CONTROLPLANE_TEST_TIMEOUT_SECONDS || 300);
+const waitOptions = { timeout: timeoutMs };
 const browser = await chromium.launch({
   executablePath,
   args: ["--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],

@@ -30,7 +30,7 @@ internal sealed class TestDevicePlugin(string directory, string resource, params
     {
         await DisposeAsync();
         var kubelet = Path.Combine(directory, "kubelet.sock");
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        using var limit = TestTimeout.CreateSource();
         await Poll.UntilAsync(
             () => File.Exists(kubelet), TimeSpan.FromMilliseconds(20), TimeProvider.System, limit.Token);
         _unhealthy = Channel.CreateUnbounded<string>();

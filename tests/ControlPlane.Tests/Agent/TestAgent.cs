@@ -8,8 +8,6 @@ namespace ControlPlane.Tests.Agent;
 /// <summary>An agent for one test, with its data directory and wait helpers that dump state on timeout.</summary>
 internal sealed class TestAgent : IAsyncDisposable
 {
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);
-
     private static readonly Lazy<string> Directories = new(() =>
     {
         var root = Directory.CreateDirectory($"/var/tmp/controlplane-tests-{Guid.NewGuid():n}").FullName;
@@ -90,8 +88,7 @@ internal sealed class TestAgent : IAsyncDisposable
         return (JsonObject)Pod(pod)!["status"]!;
     }
 
-    public static Task UntilAsync(Func<bool> holds, Func<string> dump) =>
-        Eventually.UntilAsync(holds, dump, WaitTimeout);
+    public static Task UntilAsync(Func<bool> holds, Func<string> dump) => Eventually.UntilAsync(holds, dump);
 
     /// <summary>Returns the output of one container run.</summary>
     public string Log(string pod, int attempt = 0, string container = "main")

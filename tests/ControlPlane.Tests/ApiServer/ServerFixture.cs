@@ -6,6 +6,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Writes;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Server.Hosting;
 
@@ -22,9 +23,6 @@ public sealed class ServerFixture : IAsyncLifetime
     public const string SimulatedToken = "simulated-token";
     public const string NobodyToken = "nobody-token";
 
-    // Only detects hangs; tests assert nothing about timing.
-    public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
-
     private int _namespaces;
 
     public LocalStore Store { get; } = new();
@@ -40,7 +38,7 @@ public sealed class ServerFixture : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         Host = await ApiServerHost.StartAsync(StartOptions, Store, CancellationToken.None);
-        await Host.Ready.WaitAsync(Deadline);
+        await Host.Ready.OrTimeoutAsync();
         Admin = Client(AdminToken);
     }
 
@@ -67,7 +65,7 @@ public sealed class ServerFixture : IAsyncLifetime
     /// <param name="token">Null for no credentials.</param>
     public HttpClient Client(string? token)
     {
-        var client = new HttpClient { BaseAddress = Address, Timeout = Deadline };
+        var client = new HttpClient { BaseAddress = Address, Timeout = TestTimeout.Value };
         if (token is not null) client.DefaultRequestHeaders.Authorization = new("Bearer", token);
         return client;
     }

@@ -33,9 +33,9 @@ public sealed class AppVersionTests
         var command = ContainerOf(App(line).DeploymentOf("web", null)).Texts("command");
         await using var container = BinaryProcess.Start(
             "setsid", scratch.DirectoryPath, null, command.Select(word => word.Replace("$$", "$")));
-        await container.WaitForLineAsync("ready", timeout);
+        await container.WaitForLineAsync("ready");
         container.Terminate();
-        await container.WaitForExitAsync(timeout);
+        await container.WaitForExitAsync();
         Assert.True(File.Exists(scratch["drained"]), container.Output);
     }
 

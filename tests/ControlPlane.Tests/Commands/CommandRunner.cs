@@ -7,9 +7,6 @@ namespace ControlPlane.Tests.Commands;
 /// <summary>Walks the command tree, and runs commands in this process.</summary>
 internal static class CommandRunner
 {
-    // Only detects hangs.
-    private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
-
     public static RootCommand NewTree() =>
         CommandTree.Create(new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null));
 
@@ -19,7 +16,7 @@ internal static class CommandRunner
 
     public static async Task<Finished> RunAsync(IReadOnlyList<string> arguments, TextReader? input = null)
     {
-        using var deadline = new CancellationTokenSource(Deadline);
+        using var deadline = TestTimeout.CreateSource();
         var output = new StringWriter { NewLine = "\n" };
         var error = new StringWriter { NewLine = "\n" };
         var terminal = new Terminal(output, error, input ?? TextReader.Null) { IsOutRedirected = true };

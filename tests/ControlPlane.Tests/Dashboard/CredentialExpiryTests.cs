@@ -2,6 +2,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Pki;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
@@ -26,8 +27,8 @@ public sealed class CredentialExpiryTests
             AllowedOrigins = [Board],
             DashboardLink = (_, caller) => new($"http://dashboard.test/#{login.IssueLink(caller)}"),
         }, new LocalStore(), CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
-        using var client = new HttpClient { BaseAddress = host.Addresses[0], Timeout = ServerFixture.Deadline };
+        await host.Ready.OrTimeoutAsync();
+        using var client = new HttpClient { BaseAddress = host.Addresses[0], Timeout = TestTimeout.Value };
         client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
         const string Accounts = "/api/v1/namespaces/default/serviceaccounts";
         await client.CodeAsync("POST", Accounts, "metadata: {name: robot}");
@@ -48,7 +49,7 @@ public sealed class CredentialExpiryTests
         _time.Advance(TimeSpan.FromSeconds(1));
         Assert.Null(login.IdentityOf(session));
         Assert.Null(login.Redeem(unused));
-        await Assert.ThrowsAnyAsync<IOException>(() => stream.ReadToEndAsync().WaitAsync(ServerFixture.Deadline));
+        await Assert.ThrowsAnyAsync<IOException>(() => stream.ReadToEndAsync().OrTimeoutAsync());
 
         // A page can read the 401, and so knows not to retry.
         using var again = await client.GetAsync(Events);

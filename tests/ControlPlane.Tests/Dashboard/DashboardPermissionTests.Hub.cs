@@ -3,7 +3,7 @@ using System.Net.WebSockets;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Live;
-using ControlPlane.Tests.ApiServer;
+using ControlPlane.Harness;
 using Microsoft.AspNetCore.Http.Connections;
 using Microsoft.AspNetCore.SignalR.Client;
 
@@ -54,7 +54,7 @@ public sealed partial class DashboardPermissionTests
 
         if (logsOut) _login.LogOut(session!);
         else await server.Host.Client.DeleteAsync(pod.Key, new(GracePeriodSeconds: 0), default);
-        await closed.Task.WaitAsync(ServerFixture.Deadline);
+        await closed.Task.OrTimeoutAsync();
 
         ValueTask<StreamChunk> FirstOfAsync(string path) =>
             hub.StreamAsync<StreamChunk>("Follow", path, ObjectAddresses.Of(pod.Key), "").FirstAsync();

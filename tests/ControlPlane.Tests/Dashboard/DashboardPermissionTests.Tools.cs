@@ -4,7 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Dashboard.Components;
-using ControlPlane.Tests.ApiServer;
+using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer.Authorization;
 
 namespace ControlPlane.Tests.Dashboard;
@@ -152,7 +152,7 @@ public sealed partial class DashboardPermissionTests
         using var browser = LogIn(space);
         Assert.Equal(HttpStatusCode.Forbidden, (await browser.GetAsync(path)).StatusCode);
         await server.BindAsync(space, space, "ClusterRole", "view");
-        Assert.Equal("", await browser.GetStringAsync(path).WaitAsync(ServerFixture.Deadline));
+        Assert.Equal("", await browser.GetStringAsync(path).OrTimeoutAsync());
     }
 
     [Fact]

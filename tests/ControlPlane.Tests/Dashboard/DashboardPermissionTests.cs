@@ -17,6 +17,7 @@ using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Objects;
 using ControlPlane.Dashboard.Pages;
+using ControlPlane.Harness;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
@@ -283,7 +284,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         using var browser = LogIn(new Caller("robot", [Caller.Authenticated]) { Credential = credential });
         using var live = new StreamReader(await browser.GetStreamAsync("/live"));
         await server.Host.Client.DeleteAsync(pod.Key, new(GracePeriodSeconds: 0), default);
-        await live.ReadToEndAsync().WaitAsync(ServerFixture.Deadline);
+        await live.ReadToEndAsync().OrTimeoutAsync();
         Assert.Equal(HttpStatusCode.Unauthorized, (await browser.GetAsync("/live")).StatusCode);
     }
 
@@ -313,7 +314,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     // Returns the whole page, once it contains a string. The dashboard's cache follows the store asynchronously.
     private static async Task<string> ReadPageAsync(HttpClient browser, string address, string wanted)
     {
-        using var timeout = new CancellationTokenSource(ServerFixture.Deadline);
+        using var timeout = TestTimeout.CreateSource();
         while (true)
         {
             using var live = new StreamReader(await browser.GetStreamAsync($"/live?at={address}", timeout.Token));
@@ -325,7 +326,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
 
     private static async Task ReadUntilAsync(StreamReader live, string wanted)
     {
-        using var timeout = new CancellationTokenSource(ServerFixture.Deadline);
+        using var timeout = TestTimeout.CreateSource();
         while (await live.ReadLineAsync(timeout.Token) is { } line)
         {
             if (line.Contains(wanted, StringComparison.Ordinal)) return;

@@ -19,6 +19,7 @@ using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Dashboard;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Harness;
 using ControlPlane.Health.Objects;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
@@ -46,7 +47,7 @@ public sealed class DashboardTests
                 + "{'date':'2026-04-30','gpuMilliSeconds':8100000}]}"));
         await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
         using var live = new StreamReader(await dashboard.Browser.GetStreamAsync($"/live?at=/queues?period={period}"));
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        using var timeout = TestTimeout.CreateSource();
         var line = "";
         while (!line.Contains("This month")) line = await live.ReadLineAsync(timeout.Token) ?? throw new IOException();
         Assert.Contains(expected, line);
@@ -105,7 +106,7 @@ public sealed class DashboardTests
         var pod = dashboard.Api.AddPod("seen", TestAgent.Sh("true"));
         dashboard.Api.Patch(new(Pod.Resource, "default", pod.Metadata.Name),
             new() { ["status"] = new JsonObject { ["phase"] = "Failed", ["reason"] = "odd<script>" } }, "status");
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        using var timeout = TestTimeout.CreateSource();
         var text = "";
         while (!text.Contains("odd", StringComparison.Ordinal))
         {
@@ -128,7 +129,7 @@ public sealed class DashboardTests
                 + "'names':{'plural':'gizmos','kind':'Gizmo'},'versions':[" + Version("v1beta1", true, "") + "]}}"));
         dashboard.Api.Create(CustomDefinition.Read(definition)!.Stored, Given.Parse(
             "{'apiVersion':'t.dev/v1beta1','kind':'Gizmo','metadata':{'name':'first'},'spec':{'color':'mauve'}}"));
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        using var timeout = TestTimeout.CreateSource();
         using var before = await OpenUntilAsync("first");
 
         var versions = Version(version, true, "{'name':'Color','type':'string','jsonPath':'.spec.color'}");
@@ -166,7 +167,7 @@ public sealed class DashboardTests
              'template':{'metadata':{'labels':{'a':'b'}},'spec':{'containers':[{'name':'c','image':'i'}]}}}}
             """));
         using var live = new StreamReader(await dashboard.Browser.GetStreamAsync($"/live?at={path}"));
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        using var timeout = TestTimeout.CreateSource();
         var text = "";
         while (!text.Contains("kubectl patch deployment/web -n ns", StringComparison.Ordinal))
         {
@@ -190,7 +191,7 @@ public sealed class DashboardTests
         await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
         for (var node = 0; node <= 300; node++) dashboard.Api.Create(Node.Resource, Given.NodeDocument($"n{node}"));
         for (var pod = 0; pod < 4; pod++) dashboard.Api.AddPod($"p{pod}", TestAgent.Sh("true"));
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        using var timeout = TestTimeout.CreateSource();
         var text = "";
         while (!text.Contains(wanted, StringComparison.Ordinal))
         {
@@ -215,7 +216,7 @@ public sealed class DashboardTests
             ["data"] = new JsonObject { ["password"] = "aHVudGVyMg==" },
         });
         using var live = new StreamReader(await dashboard.Browser.GetStreamAsync($"/live?at={address}"));
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        using var timeout = TestTimeout.CreateSource();
         var text = "";
         while (!text.Contains(wanted, StringComparison.Ordinal))
         {
@@ -244,7 +245,7 @@ public sealed class DashboardTests
         {
             using var live = new StreamReader(
                 await dashboard.Browser.GetStreamAsync($"/live?at={Uri.EscapeDataString(address + at)}"));
-            using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+            using var timeout = TestTimeout.CreateSource();
             var text = "";
             while (!text.Contains(wanted, StringComparison.Ordinal))
             {
@@ -370,8 +371,7 @@ public sealed class DashboardTests
         var session = dashboard.Login.Redeem(dashboard.Login.IssueAdministratorLink())!;
         using var shell = await OpenAsync(session);
         dashboard.Login.LogOut(session);
-        await Assert.ThrowsAsync<WebSocketException>(
-            () => shell.ReceiveAsync(new byte[1], default).WaitAsync(TimeSpan.FromSeconds(60)));
+        await Assert.ThrowsAsync<WebSocketException>(() => shell.ReceiveAsync(new byte[1], default).OrTimeoutAsync());
 
         async Task<WebSocket> OpenAsync(string shown)
         {

@@ -14,8 +14,6 @@ namespace ControlPlane.Tests.Etcd;
 /// <summary>An etcd endpoint on an in-memory store, with its clients.</summary>
 internal sealed class TestEndpoint : IAsyncDisposable
 {
-    public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(20);
-
     private readonly EtcdHost _host;
     private readonly GrpcChannel _channel;
 

@@ -140,7 +140,7 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
         var binding = await outlets.Server.GrantAsync("guest", Team, Outlets.ReadAll);
         await using var hub = outlets.Server.HubAs("guest");
         await hub.StartAsync();
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         await using var reports =
             hub.StreamAsync<ProblemReport>("Problems", new ProblemRequest(), deadline.Token).GetAsyncEnumerator();
         Assert.True(await reports.MoveNextAsync() && reports.Current.Items is []);

@@ -13,8 +13,7 @@ public sealed class DemoTests
         string[] arguments =
             ["dev", "--demo", "--until-complete", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0"];
 
-        var demo = await BinaryProcess.RunAsync(
-            BinaryProcess.BinaryPath, scratch.DirectoryPath, null, arguments, TimeSpan.FromMinutes(2));
+        var demo = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null, arguments);
 
         Assert.True(demo.ExitCode == 0, $"{demo}");
         Assert.Equal(3, Regex.Count(demo.Output, "Hello from ControlPlane, pod hello-"));

@@ -24,7 +24,7 @@ public sealed class DevFailureTests
 
         var running = CommandTree.RunAsync(CommandTree.Create(terminal), arguments, terminal);
 
-        Assert.Equal(1, await running.WaitAsync(TimeSpan.FromSeconds(90)));
+        Assert.Equal(1, await running.OrTimeoutAsync());
         Assert.Contains("error: task pod-informer failed: injected", error.ToString());
     }
 }

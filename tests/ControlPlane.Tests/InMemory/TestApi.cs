@@ -14,6 +14,7 @@ using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Writes;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Store;
 using ControlPlane.Store.Watches;
@@ -29,9 +30,6 @@ namespace ControlPlane.Tests.InMemory;
 /// </summary>
 internal sealed class TestApi : FaultInjectingClient
 {
-    // Only a failing test waits this long.
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-
     private readonly LocalStore _store;
     private readonly ApiPipeline _pipeline;
     private readonly InProcessClient _api;
@@ -174,7 +172,7 @@ internal sealed class TestApi : FaultInjectingClient
     /// <summary>Waits until a function returns a non-null value.</summary>
     public async Task<T> Until<T>(Func<T?> probe, string what) where T : class
     {
-        using var deadline = new CancellationTokenSource(Timeout);
+        using var deadline = TestTimeout.CreateSource();
         while (true)
         {
             var seen = _store.Latest.Revision;

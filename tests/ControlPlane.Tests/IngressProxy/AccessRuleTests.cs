@@ -3,6 +3,7 @@ using System.Text;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Apps.Operations;
+using ControlPlane.Harness;
 using ControlPlane.Health.Surveys;
 using ControlPlane.IngressProxy.Rules;
 using static ControlPlane.Tests.IngressProxy.RuleStage;
@@ -124,7 +125,7 @@ public sealed class AccessRuleTests
         Assert.Equal(isAlias, AcmeHost.Select(claims, []).Exists(host => host.Name == "www.a.test"));
     }
 
-    [Fact(Timeout = 60_000)]
+    [Fact(Timeout = TestTimeout.WholeTestMs)]
     public async Task Wrong_passwords_delay_no_known_password_and_another_login_by_one_hash()
     {
         var token = TestContext.Current.CancellationToken;

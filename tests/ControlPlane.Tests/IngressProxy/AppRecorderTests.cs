@@ -54,7 +54,7 @@ public sealed class AppRecorderTests
 
         await proxy.SendAsync($"GET {target} HTTP/1.1\r\nHost: h\r\nAuthorization: secret\r\nCookie: secret\r\n\r\n");
         var output = await Eventually.BecomesAsync(() => Task.FromResult(proxy.Forwarder.Apps.Flush()),
-            text => text.Contains("router"), TimeSpan.FromSeconds(30));
+            text => text.Contains("router"));
         Assert.Matches($"one shop router GET h{path} status=503 .* error=\"the Service has no ready pods\"", output);
         Assert.DoesNotContain("secret", output);
     }

@@ -47,8 +47,7 @@ public sealed class DeadHostTests : IAsyncDisposable
 
         SilentHost.Restore(_proxy.Pod.Server);
         time.Advance(TimeSpan.FromSeconds(1));
-        await Eventually.UntilAsync(
-            () => First.Equals(upstream.Next(null, health)), () => "the endpoint's return", TimeSpan.FromSeconds(30));
+        await Eventually.UntilAsync(() => First.Equals(upstream.Next(null, health)), () => "the endpoint's return");
     }
 
     [Fact]
@@ -91,7 +90,7 @@ public sealed class DeadHostTests : IAsyncDisposable
         await socket.SendAsync(System.Text.Encoding.ASCII.GetBytes(Post));
         using var watch = new SilenceWatch(() => socket, OnSilent, TimeProvider.System);
 
-        await reported.Task.WaitAsync(TimeSpan.FromSeconds(30));
+        await reported.Task.OrTimeoutAsync();
         SilentHost.Restore(pod.Socket);
 
         Assert.StartsWith("POST", await pod.ReadHeadAsync());

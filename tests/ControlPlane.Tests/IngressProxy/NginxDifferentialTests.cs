@@ -59,7 +59,7 @@ public sealed class NginxDifferentialTests
         (new($"OPTIONS * HTTP/1.1\r\n{Host}\r\n"), "OPTIONS * ", "status 400"),
     ];
 
-    [Fact(Explicit = true, Timeout = 240_000)]
+    [Fact(Explicit = true, Timeout = TestTimeout.WholeTestMs)]
     public async Task The_pod_and_the_client_see_the_same_bytes_as_through_nginx()
     {
         Assert.SkipUnless(File.Exists(Nginx), "nginx is not installed");
@@ -71,7 +71,7 @@ public sealed class NginxDifferentialTests
         await File.WriteAllTextAsync(scratch["nginx.conf"], ConfigurationOf(theirs, proxy.PodPort), token);
         await using var nginx =
             BinaryProcess.Start(Nginx, scratch.DirectoryPath, null, ["-p", ".", "-c", "nginx.conf", "-e", "stderr"]);
-        await nginx.WaitForLineAsync("getrlimit", TimeSpan.FromSeconds(60));
+        await nginx.WaitForLineAsync("getrlimit");
 
         var seed = int.Parse(Environment.GetEnvironmentVariable("PROPERTY_SEED") ?? "1");
         var random = new Random(seed);

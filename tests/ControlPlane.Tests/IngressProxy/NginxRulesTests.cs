@@ -77,7 +77,7 @@ public sealed class NginxRulesTests
         new("size", "proxy-body-size=1k", "client_max_body_size 1k;", "200 413"),
     ];
 
-    [Theory(Explicit = true, Timeout = 240_000)]
+    [Theory(Explicit = true, Timeout = TestTimeout.WholeTestMs)]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Nothing_that_nginx_denies_is_served_and_plain_requests_get_its_response(bool isBehindBalancer)
@@ -93,7 +93,7 @@ public sealed class NginxRulesTests
         await File.WriteAllTextAsync(scratch["nginx.conf"], ConfigurationOf(theirs, stage, isBehindBalancer), token);
         await using var nginx = BinaryProcess.Start(
             Nginx, scratch.DirectoryPath, null, ["-p", ".", "-c", scratch["nginx.conf"], "-e", "stderr"]);
-        await nginx.WaitForLineAsync("getrlimit", TimeSpan.FromSeconds(60));
+        await nginx.WaitForLineAsync("getrlimit");
 
         var seed = int.Parse(Environment.GetEnvironmentVariable("PROPERTY_SEED") ?? "1");
         var random = new Random(seed);

@@ -11,7 +11,7 @@ namespace ControlPlane.Tests.IngressProxy;
 /// <summary>The real oauth2-proxy behind the guide's annotations, with a mock OpenID provider on loopback.</summary>
 public sealed class OAuth2ProxyTests
 {
-    [Fact(Explicit = true, Timeout = 120_000)]
+    [Fact(Explicit = true, Timeout = TestTimeout.WholeTestMs)]
     public async Task A_visitor_logs_in_and_returns_to_the_page_as_herself()
     {
         var program = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':')
@@ -39,7 +39,7 @@ public sealed class OAuth2ProxyTests
             "--reverse-proxy", "--set-xauthrequest", "--upstream=static://202",
         ]);
         await Eventually.UntilAsync(async () => (await stage.AskAsync("a.test", "/"))[..3] == "302",
-            () => service.Output, TimeSpan.FromSeconds(60));
+            () => service.Output);
 
         using var browser = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         browser.DefaultRequestHeaders.Add("X-Auth-Request-Email", "forged@shop.test");
@@ -51,7 +51,7 @@ public sealed class OAuth2ProxyTests
         Assert.Equal("/orders dana@shop.test", await posted.Content.ReadAsStringAsync(token));
 
         service.KillHard();
-        await service.WaitForExitAsync(TimeSpan.FromSeconds(60));
+        await service.WaitForExitAsync();
         using var unverified = await browser.GetAsync($"{site}/orders", token);
         Assert.Equal(HttpStatusCode.InternalServerError, unverified.StatusCode);
     }

@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Net;
 using System.Text;
+using ControlPlane.Harness;
 using ControlPlane.IngressProxy.Listeners;
 using ControlPlane.IngressProxy.Messages;
 using Microsoft.AspNetCore.Connections;
@@ -106,7 +107,7 @@ public sealed class ProxyProtocolTests
         {
             var rest = await pipe.Input.ReadAsync();
             seen = $"{connection.RemoteEndPoint} {Encoding.Latin1.GetString(rest.Buffer)}";
-        }, time).WaitAsync(TimeSpan.FromSeconds(30));
+        }, time).OrTimeoutAsync();
         return seen;
     }
 

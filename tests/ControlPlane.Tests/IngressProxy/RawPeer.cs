@@ -2,14 +2,13 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.IngressProxy;
 
 /// <summary>One end of a TCP connection that uses no HTTP library. Strings have one character for each byte.</summary>
 internal sealed class RawPeer(Socket socket) : IDisposable
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
-
     private readonly byte[] _buffer = new byte[64 * 1024];
     private string _unread = "";
 
@@ -23,11 +22,11 @@ internal sealed class RawPeer(Socket socket) : IDisposable
     }
 
     public static async Task<RawPeer> AcceptAsync(TcpListener listener) =>
-        new(await listener.AcceptSocketAsync().WaitAsync(Deadline));
+        new(await listener.AcceptSocketAsync().OrTimeoutAsync());
 
     public static string Utf8(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
 
-    public Task SendAsync(string bytes) => socket.SendAsync(Encoding.Latin1.GetBytes(bytes)).WaitAsync(Deadline);
+    public Task SendAsync(string bytes) => socket.SendAsync(Encoding.Latin1.GetBytes(bytes)).OrTimeoutAsync();
 
     /// <summary>Reads up to a delimiter, which is consumed but not returned.</summary>
     public async Task<string> ReadUntilAsync(string delimiter)
@@ -77,7 +76,7 @@ internal sealed class RawPeer(Socket socket) : IDisposable
 
     private async Task<bool> FillAsync()
     {
-        var count = await socket.ReceiveAsync(_buffer).WaitAsync(Deadline);
+        var count = await socket.ReceiveAsync(_buffer).OrTimeoutAsync();
         _unread += Encoding.Latin1.GetString(_buffer, 0, count);
         return count > 0;
     }

@@ -2,6 +2,7 @@ using System.Text;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Harness;
 using ControlPlane.Mesos.Http;
 using ControlPlane.Mesos.Protocol;
 using ControlPlane.Mesos.Sessions;
@@ -18,7 +19,7 @@ public sealed class MesosMasterTests : IAsyncDisposable
         "{'terminated':{'startedAt':'2025-01-01T00:00:00Z','finishedAt':'2025-01-01T00:00:01Z'";
 
     private readonly OfferCluster _cluster = new();
-    private readonly CancellationTokenSource _deadline = new(TimeSpan.FromSeconds(90));
+    private readonly CancellationTokenSource _deadline = TestTimeout.CreateSource();
     private readonly MesosPrincipal _user;
     private MesosMaster _master = null!;
     private MesosSession _session = null!;

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using ControlPlane.Harness;
 using ControlPlane.Platform;
-using ControlPlane.Tests.Etcd;
 
 namespace ControlPlane.Tests.Platform;
 
@@ -57,7 +57,7 @@ public sealed class AuthorityFilterTests
         byte[] head = [0, 0x40, 1, 1, 4, 0, 0, 0, 1, 0x41];
         await pipe.Writer.WriteAsync((byte[])[.. Opening, .. head]);
 
-        using var timeout = new CancellationTokenSource(TestEndpoint.Deadline);
+        using var timeout = TestTimeout.CreateSource();
         for (var left = Opening.Length + head.Length; left > 0;)
         {
             var read = await filter.ReadAsync(timeout.Token);
@@ -96,7 +96,7 @@ public sealed class AuthorityFilterTests
         }
 
         await pipe.Writer.CompleteAsync();
-        await reading.WaitAsync(TestEndpoint.Deadline);
+        await reading.OrTimeoutAsync();
         return [.. passed];
     }
 }

@@ -5,7 +5,6 @@ using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Tests.Agent;
-using ControlPlane.Tests.ApiServer;
 
 namespace ControlPlane.Tests.Platform;
 
@@ -65,7 +64,7 @@ public sealed class HostTaskTests : IDisposable
         {
             await using var agent = CreateAgent();
             await agent.Host.StartAsync(default);
-            await agent.Host.WhenFailed.WaitAsync(ServerFixture.Deadline);
+            await agent.Host.WhenFailed.OrTimeoutAsync();
         });
     }
 
@@ -77,7 +76,7 @@ public sealed class HostTaskTests : IDisposable
         await AssertStopsAsync(task, async () =>
         {
             await using var server = await StartServerAsync();
-            await server.RunUntilAsync(default).WaitAsync(ServerFixture.Deadline);
+            await server.RunUntilAsync(default).OrTimeoutAsync();
         });
     }
 

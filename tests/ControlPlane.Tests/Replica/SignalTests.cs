@@ -1,5 +1,5 @@
+using ControlPlane.Harness;
 using ControlPlane.Replica;
-using ControlPlane.Tests.ApiServer;
 
 namespace ControlPlane.Tests.Replica;
 
@@ -26,11 +26,11 @@ public sealed class SignalTests
         var cancelled = signal.WaitAsync(stopping.Token).AsTask();
         Assert.False(cancelled.IsCompleted);
         await stopping.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled.WaitAsync(ServerFixture.Deadline));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled.OrTimeoutAsync());
         var next = signal.WaitAsync(CancellationToken.None).AsTask();
         Assert.False(next.IsCompleted);
         signal.Set();
-        await next.WaitAsync(ServerFixture.Deadline);
+        await next.OrTimeoutAsync();
     }
 
     [Fact]
@@ -50,7 +50,7 @@ public sealed class SignalTests
         });
         while (consumed < Rounds)
         {
-            await signal.WaitAsync().AsTask().WaitAsync(ServerFixture.Deadline);
+            await signal.WaitAsync().AsTask().OrTimeoutAsync();
             consumed = Volatile.Read(ref produced);
         }
 

@@ -20,7 +20,6 @@ using ControlPlane.Hosting;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
-using ControlPlane.Tests.ApiServer;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using PkiDirectory = ControlPlane.Server.Security.PkiDirectory;
@@ -49,7 +48,7 @@ public sealed class JoiningTests : IAsyncLifetime
             },
             new LocalStore(),
             CancellationToken.None);
-        await _host.Ready.WaitAsync(ServerFixture.Deadline);
+        await _host.Ready.OrTimeoutAsync();
     }
 
     public async ValueTask DisposeAsync()
@@ -301,7 +300,7 @@ public sealed class JoiningTests : IAsyncLifetime
         _time.Advance(TimeSpan.FromDays(300));
         var renewal = joined.RenewAsync(connection, new LineLogger(text => renewed.TrySetResult(text)), stopping.Token);
         Assert.StartsWith("the certificate of worker-1 was renewed",
-            await renewed.Task.WaitAsync(ServerFixture.Deadline), StringComparison.Ordinal);
+            await renewed.Task.OrTimeoutAsync(), StringComparison.Ordinal);
         Assert.True(joined.Config.ClientCertificate!().NotAfter > first);
         await stopping.CancelAsync();
         await renewal;
@@ -318,11 +317,10 @@ public sealed class JoiningTests : IAsyncLifetime
         _time.Advance(TimeSpan.FromDays(300));
         var hourLater = _time.GetUtcNow().AddMinutes(59);
         var renewal = joined.RenewAsync(connection, NullLogger.Instance, stopping.Token);
-        await Eventually.BecomesAsync(
-            () => Task.FromResult(connection.WhenReachable.IsCompleted), isUp => !isUp, ServerFixture.Deadline);
+        await Eventually.BecomesAsync(() => Task.FromResult(connection.WhenReachable.IsCompleted), isUp => !isUp);
 
         connection.LearnServers(_host.Addresses);
-        await Eventually.BecomesAsync(NextPollAsync, end => end > first, ServerFixture.Deadline);
+        await Eventually.BecomesAsync(NextPollAsync, end => end > first);
         await stopping.CancelAsync();
         await renewal;
 
@@ -363,7 +361,7 @@ public sealed class JoiningTests : IAsyncLifetime
 
         api.LearnServers(_host.Addresses);
         await api.FetchAsync(HttpMethod.Get, "/version");
-        await Assert.ThrowsAsync<ArgumentException>(() => dial.WaitAsync(ServerFixture.Deadline));
+        await Assert.ThrowsAsync<ArgumentException>(() => dial.OrTimeoutAsync());
     }
 
     [Fact]

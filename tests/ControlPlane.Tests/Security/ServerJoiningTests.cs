@@ -9,11 +9,11 @@ using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Harness;
 using ControlPlane.Hosting;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
-using ControlPlane.Tests.ApiServer;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Security;
@@ -49,7 +49,7 @@ public sealed class ServerJoiningTests : IAsyncLifetime
             Servers = new ServerAuthority(_identity, _time),
         };
         _host = await ApiServerHost.StartAsync(options, _store, CancellationToken.None);
-        await _host.Ready.WaitAsync(ServerFixture.Deadline);
+        await _host.Ready.OrTimeoutAsync();
     }
 
     public async ValueTask DisposeAsync()

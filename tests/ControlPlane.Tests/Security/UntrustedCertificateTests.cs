@@ -13,7 +13,6 @@ using ControlPlane.Harness;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
 using ControlPlane.Replica;
-using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.Replica.Hosting;
 using PkiDirectory = ControlPlane.Server.Security.PkiDirectory;
 
@@ -156,7 +155,7 @@ public sealed class UntrustedCertificateTests : IDisposable
         {
             await secured.AuthenticateAsClientAsync(tls);
             await secured.WriteAsync("GET /version HTTP/1.1\r\nHost: server\r\n\r\n"u8.ToArray());
-            responseLength = await secured.ReadAsync(new byte[1]).AsTask().WaitAsync(ServerFixture.Deadline);
+            responseLength = await secured.ReadAsync(new byte[1]).AsTask().OrTimeoutAsync();
         });
 
         Assert.False(_issuerAddress.Pending());

@@ -21,7 +21,7 @@ public sealed class DeviceRegistrarTests
 
         await registrar.ServeAsync(TestContext.Current.CancellationToken);
         await Eventually.BecomesAsync(() => Task.FromResult(registrar.MissingFeature),
-            missing => missing == "device-plugins", TimeSpan.FromSeconds(30));
+            missing => missing == "device-plugins");
         Assert.False(inventory.IsEnabled);
         Assert.False(File.Exists(scratch["kubelet.sock"]));
     }

@@ -1,4 +1,5 @@
 using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
@@ -87,7 +88,7 @@ public sealed class PullFaultTests
         Assert.Matches(@"^Pulling: Still pulling image .* after 20s: 0\.0 of 0\.1 MiB downloaded$", rig.Events.Last());
 
         rig.Images.Forget(pod);
-        await closed.Task.WaitAsync(TimeSpan.FromMinutes(1));
+        await closed.Task.OrTimeoutAsync();
     }
 
     [Fact]

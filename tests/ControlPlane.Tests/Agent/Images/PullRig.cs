@@ -66,7 +66,7 @@ internal sealed class PullRig : IAsyncDisposable
     public async Task<StoredImage?> PollAsync(Pod pod, Func<ImageMissingException, bool> stop)
     {
         StoredImage? image = null;
-        await Eventually.UntilAsync(IsDoneAsync, () => "the image is still being pulled", TimeSpan.FromMinutes(1));
+        await Eventually.UntilAsync(IsDoneAsync, () => "the image is still being pulled");
         return image;
 
         async Task<bool> IsDoneAsync()

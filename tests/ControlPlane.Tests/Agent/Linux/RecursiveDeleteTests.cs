@@ -25,7 +25,7 @@ public sealed class RecursiveDeleteTests : IDisposable
 
         // Events arrive in order, so this one is the first unless an entry has appeared beside the tree.
         File.WriteAllText(_scratch["marker"], "");
-        Assert.Equal("marker", await moved.Task.WaitAsync(TimeSpan.FromMinutes(1)));
+        Assert.Equal("marker", await moved.Task.OrTimeoutAsync());
     }
 
     [Fact]

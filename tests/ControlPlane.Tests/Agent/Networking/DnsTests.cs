@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
+using ControlPlane.Harness;
 using ControlPlane.Tests.Controllers.Scheduling;
 using CsCheck;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -111,7 +112,7 @@ public sealed class DnsTests
             () => [(IPEndPoint)rejecting.LocalEndPoint!, isTcp ? outside.Tcp : outside.Udp], new FakeTimeProvider());
         var question = Query("7.0.96.10.in-addr.arpa", RecordType.Ptr);
         Assert.Equal(await Resolver().ResolveAsync(question, isTcp, default),
-            await resolver.ResolveAsync(question, isTcp, default).WaitAsync(TimeSpan.FromSeconds(60)));
+            await resolver.ResolveAsync(question, isTcp, default).OrTimeoutAsync());
     }
 
     [Theory]

@@ -85,7 +85,7 @@ public sealed class HealthCheckPortTests : IDisposable
     }
 
     private Task UntilAsync(string expected) => Eventually.UntilAsync(
-        async () => await CheckAsync() == expected, () => $"expected {expected}", TimeSpan.FromSeconds(30));
+        async () => await CheckAsync() == expected, () => $"expected {expected}");
 
     private async Task<string> CheckAsync()
     {

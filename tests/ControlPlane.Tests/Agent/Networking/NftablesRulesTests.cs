@@ -15,7 +15,7 @@ namespace ControlPlane.Tests.Agent.Networking;
 /// <summary>Tests the agent's nftables rules against the kernel, in a network namespace with only loopback.</summary>
 public sealed class NftablesRulesTests
 {
-    private const int TimeoutMilliseconds = 30_000;
+    private static readonly int TimeoutMs = (int)TestTimeout.Value.TotalMilliseconds;
 
     private static readonly IPNetwork Range = IPNetwork.Parse("10.244.0.0/24");
     private static readonly IPAddress ClusterIp = IPAddress.Parse("127.96.0.7");
@@ -101,7 +101,7 @@ public sealed class NftablesRulesTests
             Socket Connect(DnatRule rule)
             {
                 var socket = new Socket(family, SocketType.Stream, ProtocolType.Tcp);
-                socket.ReceiveTimeout = TimeoutMilliseconds;
+                socket.ReceiveTimeout = TimeoutMs;
                 if (family == AddressFamily.InterNetworkV6) socket.DualMode = true;
                 socket.Connect(ClusterIp, rule.Port);
                 return socket;
@@ -121,7 +121,7 @@ public sealed class NftablesRulesTests
             () => enabled, () => rules.Wanted, _ => null, _ => null, TimeProvider.System, NullLogger.Instance);
         rules.Set("services", Range, [web, database]);
         using var visitor = new TcpClient($"{ClusterIp}", web.Port);
-        using var writer = new TcpClient($"{ClusterIp}", database.Port) { ReceiveTimeout = TimeoutMilliseconds };
+        using var writer = new TcpClient($"{ClusterIp}", database.Port) { ReceiveTimeout = TimeoutMs };
         orphans.AbortReplaced();
 
         rules.Set("services", Range, [web, database with { Targets = [] }]);
@@ -165,7 +165,7 @@ public sealed class NftablesRulesTests
 
             rules.SetUnreachable([peer]);
 
-            Assert.True(live.Server.Poll(TimeSpan.FromMilliseconds(TimeoutMilliseconds), SelectMode.SelectRead));
+            Assert.True(live.Server.Poll(TestTimeout.Value, SelectMode.SelectRead));
             established.Client.Send([1]);
             Assert.Equal(1, accepted.Receive(new byte[1]));
         });
@@ -257,7 +257,7 @@ public sealed class NftablesRulesTests
     }
 
     private static UdpClient Listen() =>
-        new(new IPEndPoint(IPAddress.Loopback, 0)) { Client = { ReceiveTimeout = TimeoutMilliseconds } };
+        new(new IPEndPoint(IPAddress.Loopback, 0)) { Client = { ReceiveTimeout = TimeoutMs } };
 
     private static IPEndPoint AddressOf(UdpClient socket) => (IPEndPoint)socket.Client.LocalEndPoint!;
 

@@ -99,7 +99,7 @@ public sealed class PeerMonitorTests : IPeerTraffic, IOrphanedConnections
         SilentHost.Silence(host.Server);
         Assert.False(await traffic.ProbeAsync(peer, TimeSpan.FromMilliseconds(80), default));
         host.Stop();
-        Assert.True(await traffic.ProbeAsync(peer, TimeSpan.FromMilliseconds(80), default));
+        Assert.True(await traffic.ProbeAsync(peer, TestTimeout.Value, default));
     }
 
     IEnumerable<IPNetwork> IPeerTraffic.FindUnanswered() => _unanswered;

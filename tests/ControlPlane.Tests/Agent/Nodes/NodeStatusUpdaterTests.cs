@@ -4,6 +4,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
+using ControlPlane.Harness;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -128,7 +129,7 @@ public sealed class NodeStatusUpdaterTests
         await using (var again = CreateUpdater("agent-1"))
         {
             again.Start();
-            await again.WhenRegistered.WaitAsync(TimeSpan.FromSeconds(20), TestContext.Current.CancellationToken);
+            await again.WhenRegistered.OrTimeoutAsync();
             Assert.Equal(crashedAt, _time.GetUtcNow());
         }
 

@@ -120,7 +120,7 @@ public sealed class ReclaimRuleTests
             ? (nextEviction.Task, null) : (firstEviction.Task, new RevocableCapacity(900, 0, time.GetUtcNow()));
 
         Task UntilReportedAsync(long? milli) => Eventually.UntilAsync(
-            async () => await ReportAsync(1000) == milli, () => "the switch is seen", TimeSpan.FromSeconds(20));
+            async () => await ReportAsync(1000) == milli, () => "the switch is seen");
 
         async Task<long?> ReportAsync(long milli)
         {

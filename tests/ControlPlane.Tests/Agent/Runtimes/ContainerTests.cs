@@ -34,7 +34,7 @@ public sealed class ContainerdContainerTests() : ContainerTests(AgentRuntime.Oci
         using var stream = await Node.Streams.NextAsync();
         _ = await FakeStreams.ReceiveAsync(stream);
         await Eventually.BecomesAsync(() => UsageTests.RequestUsageAsync(stream, null),
-            report => report.Pods is [{ Containers: [{ Usage.CpuSeconds: > 0.5 }] }], TimeSpan.FromSeconds(60));
+            report => report.Pods is [{ Containers: [{ Usage.CpuSeconds: > 0.5 }] }]);
     }
 }
 

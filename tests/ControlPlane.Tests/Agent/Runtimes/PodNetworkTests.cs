@@ -11,6 +11,7 @@ using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 using static ControlPlane.Tests.Agent.TestAgent;
 
@@ -289,7 +290,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
 
     private static async Task<string> RequestAsync(string address, int port, string verb = "GET")
     {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        using var timeout = TestTimeout.CreateSource();
         using var client = new TcpClient();
         await client.ConnectAsync(address, port, timeout.Token);
         var stream = client.GetStream();

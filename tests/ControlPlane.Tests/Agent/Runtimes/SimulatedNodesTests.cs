@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Views;
+using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
@@ -23,7 +24,7 @@ public sealed class SimulatedNodesTests
     {
         await using var agent = new TestAgent(change: Simulate);
         await agent.Host.StartAsync(default);
-        await agent.Host.WhenRegistered.WaitAsync(TimeSpan.FromSeconds(20));
+        await agent.Host.WhenRegistered.OrTimeoutAsync();
         Assert.Equal(NodeCount, agent.Api.All(Node.Resource).Count);
         Assert.Equal(NodeCount, agent.Api.All(Lease.Resource).Count);
         var node = agent.Api.Find(Node.Resource, null, "sim-00007")!;

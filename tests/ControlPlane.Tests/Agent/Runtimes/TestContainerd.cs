@@ -41,7 +41,7 @@ internal sealed class TestContainerd(BinaryProcess process, string directory) : 
               Root = "{directory}/runc"
             """);
         var process = BinaryProcess.Start("containerd", directory, null, ["--config", $"{directory}/config.toml"]);
-        await process.WaitForLineAsync("successfully booted", TimeSpan.FromMinutes(1));
+        await process.WaitForLineAsync("successfully booted");
         return new(process, directory);
     }
 

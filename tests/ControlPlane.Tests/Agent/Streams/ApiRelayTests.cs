@@ -54,7 +54,7 @@ public sealed class ApiRelayTests : IDisposable
     [InlineData(Alert)]
     public async Task A_TLS_alert_reaches_the_client_only_if_every_server_sends_one(byte secondResponse)
     {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        using var timeout = TestTimeout.CreateSource();
         using TcpListener first = new(IPAddress.Loopback, 0), second = new(IPAddress.Loopback, 0);
         first.Start();
         second.Start();
@@ -78,7 +78,7 @@ public sealed class ApiRelayTests : IDisposable
     [Fact]
     public async Task Clients_follow_the_agent_when_it_leaves_a_server_that_keeps_its_connections_open()
     {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        using var timeout = TestTimeout.CreateSource();
         using TcpListener first = new(IPAddress.Loopback, 0), second = new(IPAddress.Loopback, 0);
         first.Start();
         second.Start();

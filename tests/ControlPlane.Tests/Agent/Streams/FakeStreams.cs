@@ -5,14 +5,13 @@ using System.Text;
 using System.Text.Json;
 using ControlPlane.Agent;
 using ControlPlane.Api.Wire;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Agent.Streams;
 
 /// <summary>The server's end of an agent's streams: WebSockets over loopback, without the HTTP upgrade.</summary>
 internal sealed class FakeStreams : IDisposable
 {
-    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);
-
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly SemaphoreSlim _accepted = new(0);
     private readonly Queue<WebSocket> _sockets = new();
@@ -33,14 +32,14 @@ internal sealed class FakeStreams : IDisposable
     /// <summary>Returns the next stream that the agent opens.</summary>
     public async Task<WebSocket> NextAsync()
     {
-        Assert.True(await _accepted.WaitAsync(WaitTimeout), "the agent opened no stream");
+        Assert.True(await _accepted.WaitAsync(TestTimeout.Value), "the agent opened no stream");
         lock (_gate) return _sockets.Dequeue();
     }
 
     /// <summary>Reads one complete message: JSON, or the log bytes that follow a request ID.</summary>
     public static async Task<(AgentStreamMessage? Message, byte[] Bytes)> ReceiveAsync(WebSocket socket)
     {
-        using var timeout = new CancellationTokenSource(WaitTimeout);
+        using var timeout = TestTimeout.CreateSource();
         using var whole = new MemoryStream();
         var part = new byte[1 << 16];
         while (true)
@@ -110,7 +109,7 @@ internal sealed class FakeStreams : IDisposable
 
     private static async Task<(bool IsClosed, byte[] Bytes)> ReceiveMessageAsync(WebSocket socket)
     {
-        using var timeout = new CancellationTokenSource(WaitTimeout);
+        using var timeout = TestTimeout.CreateSource();
         using var whole = new MemoryStream();
         var part = new byte[1 << 16];
         while (true)

@@ -16,7 +16,7 @@ public sealed class ServerMonitorTests
     public async Task An_agent_leaves_a_server_that_says_it_is_stale_for_one_that_is_ready()
     {
         await using var ready = await ApiServerHost.StartAsync(ServerFixture.Options(), new LocalStore(), default);
-        await ready.Ready.WaitAsync(ServerFixture.Deadline);
+        await ready.Ready.OrTimeoutAsync();
         Uri[] closed = [.. Scratch.FreePorts(2).Select(port => new Uri($"http://127.0.0.1:{port}"))];
         using var connection = ApiConnection.ForAgent(new ClientConfig { Servers = [.. closed, ready.Addresses[0]] });
         var left = new TaskCompletionSource<Uri>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -28,7 +28,7 @@ public sealed class ServerMonitorTests
         // Without a keep-alive interval, silence is no reason to leave.
         monitor.OnMessage(new() { Settings = new AgentSettings(40) { IsStale = true } });
 
-        Assert.Equal(closed[0], await left.Task.WaitAsync(ServerFixture.Deadline));
+        Assert.Equal(closed[0], await left.Task.OrTimeoutAsync());
         Assert.Equal(ready.Addresses[0], connection.CurrentServer);
         await stop.CancelAsync();
         await running.ConfigureAwait(

@@ -62,7 +62,7 @@ public sealed class UsageHistoryRouteTests(ServerFixture server) : IClassFixture
             async () => (await server.Host.UsageHistory.ReadAsync(new(), default)).Series is [var series]
                 && series.Samples.Any(
                     one => one is { CpuMilli: > 0 and < 1200, MemoryBytes: > 40 << 20 and < 60 << 20 }),
-            () => "the pod's usage is recorded", ServerFixture.Deadline);
+            () => "the pod's usage is recorded");
     }
 
     private async Task<AgentHost> StartAgentAsync(string data)

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer;
 
 namespace ControlPlane.Tests.Agent.Volumes;
@@ -62,7 +63,7 @@ public sealed class SourceWatchTests(ServerFixture server) : IClassFixture<Serve
     [Fact]
     public async Task An_open_watch_gets_no_change_after_its_pod_is_deleted()
     {
-        using var timeout = new CancellationTokenSource(ServerFixture.Deadline);
+        using var timeout = TestTimeout.CreateSource();
         var query = new ListQuery(_space, null, "metadata.name=login") { ForPod = "a" };
         await using var events = _agent.WatchAsync(Secret.Resource, query, 0, timeout.Token).GetAsyncEnumerator();
         Assert.True(await events.MoveNextAsync());

@@ -8,6 +8,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.Harness;
 using ControlPlane.Store.States;
 using ControlPlane.Tests.Store;
 
@@ -98,7 +99,7 @@ public sealed class AllocationTests(ServerFixture server) : IClassFixture<Server
     private async Task<ApiServerHost> StartAsync()
     {
         var host = await ApiServerHost.StartAsync(ServerFixture.Options(), server.Store, Stop);
-        await host.Ready.WaitAsync(ServerFixture.Deadline, Stop);
+        await host.Ready.OrTimeoutAsync();
         return host;
     }
 

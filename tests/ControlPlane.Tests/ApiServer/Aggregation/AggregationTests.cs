@@ -10,6 +10,7 @@ using ControlPlane.ApiServer.Aggregation;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Pki;
+using ControlPlane.Harness;
 using ControlPlane.Harness.Backends;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
@@ -42,9 +43,9 @@ public sealed class AggregationTests : IAsyncLifetime
             Tokens = new Dictionary<string, Caller> { ["alice"] = Alice, ["joe"] = new("joe", []) },
             FrontProxy = new(_authority),
         }, new LocalStore(), default);
-        await _host.Ready.WaitAsync(ServerFixture.Deadline);
+        await _host.Ready.OrTimeoutAsync();
         _host.Backends.Dialer = (_, cancellationToken) => BackendClientTests.DialAsync(_backend, cancellationToken);
-        _http = new() { BaseAddress = _host.Addresses[0], Timeout = ServerFixture.Deadline };
+        _http = new() { BaseAddress = _host.Addresses[0], Timeout = TestTimeout.Value };
         _http.DefaultRequestHeaders.Authorization = new("Bearer", "alice");
         await PostAsync(
             "/api/v1/namespaces/default/services", "metadata: {name: backend}, spec: {ports: [{port: 443}]}");
@@ -122,7 +123,7 @@ public sealed class AggregationTests : IAsyncLifetime
         };
         await RegisterAsync("example.com", "v1", "Passed");
         using var watch = new StreamReader(await _http.GetStreamAsync($"{Api}/widgets?watch=1"));
-        Assert.Equal("first", await watch.ReadLineAsync().WaitAsync(ServerFixture.Deadline));
+        Assert.Equal("first", await watch.ReadLineAsync().OrTimeoutAsync());
         using var client = new ClientWebSocket();
         await client.ConnectAsync(new($"ws://{_host.Addresses[0].Authority}{Api}/widgets/a/console"), _http, default);
         Assert.Equal(5, (await client.ReceiveAsync(new byte[16], default)).Count);
@@ -221,7 +222,7 @@ public sealed class AggregationTests : IAsyncLifetime
 
     private async Task<JsonObject> WaitAsync(ResourceDescriptor resource, string name, Func<JsonObject, bool> isDone)
     {
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         await foreach (var change in _host.Client.WatchAsync(resource, new(), 1, deadline.Token))
         {
             if (change is { Type: not WatchEventType.Deleted, Object: { } item }

@@ -104,7 +104,7 @@ public sealed class AuditTests : IAsyncDisposable
         await StartAsync("{level: Metadata, resources: [{resources: [secrets]}]}");
         await using var hub = new HubConnectionBuilder().WithUrl(new Uri(_host!.Addresses[0], "/hubs/watch"), transport,
             options => options.Headers["Authorization"] = $"Bearer {ServerFixture.AdminToken}").Build();
-        using var timeout = new CancellationTokenSource(ServerFixture.Deadline);
+        using var timeout = TestTimeout.CreateSource();
         await hub.StartAsync(timeout.Token);
         var events = hub.StreamAsync<JsonObject>("Watch", new JsonObject { ["kind"] = "Secret" }, timeout.Token);
         Assert.Equal("BOOKMARK", (await events.FirstAsync(timeout.Token)).Text("type"));
@@ -223,6 +223,6 @@ public sealed class AuditTests : IAsyncDisposable
         var type = method == "PATCH" ? "application/merge-patch+json" : "application/json";
         await ServerFixture.SendAsync(_client, method, path, body, type);
         return await _lines.Reader.ReadAllAsync().Select(line => JsonNode.Parse(line)!)
-            .FirstAsync(entry => entry.Text("stage") == "ResponseComplete").AsTask().WaitAsync(ServerFixture.Deadline);
+            .FirstAsync(entry => entry.Text("stage") == "ResponseComplete").AsTask().OrTimeoutAsync();
     }
 }

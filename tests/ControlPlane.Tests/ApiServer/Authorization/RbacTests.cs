@@ -5,6 +5,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Filters;
 using ControlPlane.ApiServer.Live;
+using ControlPlane.Harness;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.AspNetCore.SignalR.Client;
@@ -296,10 +297,9 @@ public sealed class RbacTests(ServerFixture server) : IClassFixture<ServerFixtur
         Assert.True(await stream.MoveNextAsync());
 
         await server.SendAsync("DELETE", binding);
-        await Assert.ThrowsAnyAsync<IOException>(() => watch.ReadToEndAsync().WaitAsync(ServerFixture.Deadline));
-        Assert.Contains("BOOKMARK", await events.ReadToEndAsync().WaitAsync(ServerFixture.Deadline));
-        var error = await Assert.ThrowsAsync<HubException>(
-            () => stream.MoveNextAsync().AsTask().WaitAsync(ServerFixture.Deadline));
+        await Assert.ThrowsAnyAsync<IOException>(() => watch.ReadToEndAsync().OrTimeoutAsync());
+        Assert.Contains("BOOKMARK", await events.ReadToEndAsync().OrTimeoutAsync());
+        var error = await Assert.ThrowsAsync<HubException>(() => stream.MoveNextAsync().AsTask().OrTimeoutAsync());
         Assert.Contains("cannot list resource \"pods\"", error.Message);
     }
 }

@@ -18,7 +18,7 @@ public sealed class InProcessClientTests(ServerFixture server) : IClassFixture<S
         var query = new ListQuery(@namespace);
         var list = await server.Host.Client.ListAsync(ConfigMap.Resource, query, CancellationToken.None);
         Assert.Equal("a", Assert.Single(list.Items).Name);
-        using var stop = new CancellationTokenSource(ServerFixture.Deadline);
+        using var stop = TestTimeout.CreateSource();
         await using var first = server.Host.Client.WatchAsync(ConfigMap.Resource, query, list.Revision, stop.Token)
             .GetAsyncEnumerator(stop.Token);
         await using var second = server.Host.Client.WatchAsync(ConfigMap.Resource, query, list.Revision, stop.Token)
@@ -44,7 +44,7 @@ public sealed class InProcessClientTests(ServerFixture server) : IClassFixture<S
         var client = server.Host.Client;
         var query = new ListQuery(@namespace);
         var list = await client.ListAsync(Secret.Resource, query, CancellationToken.None);
-        using var stop = new CancellationTokenSource(ServerFixture.Deadline);
+        using var stop = TestTimeout.CreateSource();
         await using var events = client.WatchAsync(Secret.Resource, query, list.Revision, stop.Token)
             .GetAsyncEnumerator(stop.Token);
         var next = events.MoveNextAsync().AsTask();

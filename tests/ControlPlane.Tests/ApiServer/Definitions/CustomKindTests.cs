@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Definitions;
 
@@ -172,7 +173,7 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
             """{"metadata":{"name":"a"},"spec":{"html":"x"}}""");
         await using var second = await ApiServerHost.StartAsync(
             ServerFixture.Options(), server.Store, CancellationToken.None);
-        using var client = new HttpClient { BaseAddress = second.Addresses[0], Timeout = ServerFixture.Deadline };
+        using var client = new HttpClient { BaseAddress = second.Addresses[0], Timeout = TestTimeout.Value };
         client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
         var (code, found) = await ServerFixture.SendAsync(
             client, "GET", "/apis/restart.test/v1/namespaces/default/sites/a");
@@ -208,16 +209,16 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
         using var response = await server.Admin.GetAsync(
             "/apis/watched.test/v1/sites?watch=true", HttpCompletionOption.ResponseHeadersRead);
         using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
-        Assert.Contains("ADDED", await reader.ReadLineAsync().WaitAsync(ServerFixture.Deadline));
+        Assert.Contains("ADDED", await reader.ReadLineAsync().OrTimeoutAsync());
         // This change does not affect the served resource, so the watch continues.
         await OkAsync("PATCH", $"{Definitions}/sites.watched.test", """{"metadata":{"labels":{"a":"b"}}}""",
             "application/merge-patch+json");
         await OkAsync("DELETE", "/apis/watched.test/v1/namespaces/default/sites/a");
-        Assert.Contains("DELETED", await reader.ReadLineAsync().WaitAsync(ServerFixture.Deadline));
+        Assert.Contains("DELETED", await reader.ReadLineAsync().OrTimeoutAsync());
 
         await OkAsync("PATCH", $"{Definitions}/sites.watched.test",
             """{"spec":{"names":{"shortNames":["st"]}}}""", "application/merge-patch+json");
-        Assert.Null(await reader.ReadLineAsync().WaitAsync(ServerFixture.Deadline));
+        Assert.Null(await reader.ReadLineAsync().OrTimeoutAsync());
     }
 
     [Fact]

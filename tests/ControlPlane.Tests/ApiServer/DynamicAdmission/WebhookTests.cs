@@ -13,6 +13,7 @@ using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.DynamicAdmission;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 using ControlPlane.Harness.Backends;
 using ControlPlane.Tests.ApiServer.Writes;
 
@@ -80,7 +81,7 @@ public sealed class WebhookTests : IAsyncLifetime
         var both = new TaskCompletionSource();
         await ValidatingAsync(
             $"{_backend.Webhook("a", MeetAsync)}, {Everything}", $"{_backend.Webhook("b", MeetAsync)}, {Everything}");
-        await _api.CreateAsync(ConfigMap.Resource, "c", "data: {}").WaitAsync(ServerFixture.Deadline);
+        await _api.CreateAsync(ConfigMap.Resource, "c", "data: {}").OrTimeoutAsync();
         Assert.Equal(2, count);
 
         async Task<JsonObject> MeetAsync(JsonObject request)
@@ -180,7 +181,7 @@ public sealed class WebhookTests : IAsyncLifetime
         await _api.CreateAsync(Lease.Resource, "n1", Spec, TestPipeline.Request(new("system:node:n1", [Caller.Nodes])));
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options(), _api.Pipeline.Context.Store, CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        await host.Ready.OrTimeoutAsync();
     }
 
     [Theory]

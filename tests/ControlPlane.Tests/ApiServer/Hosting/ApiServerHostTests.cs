@@ -1,4 +1,5 @@
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Tests.ApiServer.Watches;
 
@@ -13,12 +14,12 @@ public sealed class ApiServerHostTests
         var options = ServerFixture.Options();
         await using var first = await ApiServerHost.StartAsync(
             options with { AdvertisedAddress = "10.0.0.1:6443" }, store, CancellationToken.None);
-        await first.Ready.WaitAsync(ServerFixture.Deadline);
+        await first.Ready.OrTimeoutAsync();
         await first.StopAsync(CancellationToken.None);
         await using var second = await ApiServerHost.StartAsync(
             options with { AdvertisedAddress = "10.0.0.2:6443" }, store, CancellationToken.None);
-        await second.Ready.WaitAsync(ServerFixture.Deadline);
-        using var client = new HttpClient { BaseAddress = second.Addresses[0], Timeout = ServerFixture.Deadline };
+        await second.Ready.OrTimeoutAsync();
+        using var client = new HttpClient { BaseAddress = second.Addresses[0], Timeout = TestTimeout.Value };
         client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
         Assert.Equal(
             ["default", "kube-node-lease", "kube-public", "kube-system"],
@@ -50,7 +51,7 @@ public sealed class ApiServerHostTests
         await server.InitializeAsync();
         using var watch = await WatchStream.OpenAsync(
             server, $"/api/v1/configmaps?watch=1&resourceVersion={server.Store.Latest.Revision}");
-        await server.Host.StopAsync(CancellationToken.None).WaitAsync(ServerFixture.Deadline);
+        await server.Host.StopAsync(CancellationToken.None).OrTimeoutAsync();
         Assert.Null(await watch.NextAsync());
         await server.DisposeAsync();
     }

@@ -22,7 +22,7 @@ public sealed class DisconnectTests
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { ServerCertificate = pki.Certificate, Nodes = pki.Nodes, Logging = log },
             new LocalStore(), CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        await host.Ready.OrTimeoutAsync();
         using var client = new HttpClient(new SocketsHttpHandler { SslOptions = ClientTls.AcceptingAnyServer() })
         {
             BaseAddress = host.Addresses[0],
@@ -35,7 +35,7 @@ public sealed class DisconnectTests
         {
             using var body = new FailingContent { Headers = { ContentType = new("application/json") } };
             await Assert.ThrowsAsync<HttpRequestException>(() => client.PostAsync(path, body));
-            var line = await log.Lines.Reader.ReadAsync().AsTask().WaitAsync(ServerFixture.Deadline);
+            var line = await log.Lines.Reader.ReadAsync().AsTask().OrTimeoutAsync();
             Assert.Contains("by admin: 499", line, StringComparison.Ordinal);
         }
     }

@@ -22,8 +22,8 @@ public sealed class StalenessTests
     {
         var options = ServerFixture.Options() with { ElectionTimeout = TimeSpan.Zero };
         await using var host = await ApiServerHost.StartAsync(options, _store, default);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
-        using var client = new HttpClient { BaseAddress = host.Addresses[0], Timeout = ServerFixture.Deadline };
+        await host.Ready.OrTimeoutAsync();
+        using var client = new HttpClient { BaseAddress = host.Addresses[0], Timeout = TestTimeout.Value };
         client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
         var query = $"?watch=1&resourceVersion={_store.Latest.Revision}";
         string[] paths = [Maps + query, $"/api/v1/services{query}&{CompactQuery.Parameter}=true"];
@@ -34,7 +34,7 @@ public sealed class StalenessTests
 
         foreach (var watch in watches)
         {
-            using (watch) await watch.Content.ReadAsByteArrayAsync().WaitAsync(ServerFixture.Deadline);
+            using (watch) await watch.Content.ReadAsByteArrayAsync().OrTimeoutAsync();
         }
 
         foreach (var path in paths) Assert.Equal(503, await CodeOfAsync(path));
@@ -46,7 +46,7 @@ public sealed class StalenessTests
 
         _store.Resume();
 
-        await Eventually.BecomesAsync(() => CodeOfAsync(paths[0]), now => now == 200, ServerFixture.Deadline);
+        await Eventually.BecomesAsync(() => CodeOfAsync(paths[0]), now => now == 200);
 
         Task<HttpResponseMessage> OpenAsync(string path) =>
             client.GetAsync(path, HttpCompletionOption.ResponseHeadersRead);
@@ -106,7 +106,7 @@ public sealed class StalenessTests
 
         _store.Resume();
 
-        await Eventually.UntilAsync(() => monitor.Reason is null, () => $"{monitor.Reason}", ServerFixture.Deadline);
+        await Eventually.UntilAsync(() => monitor.Reason is null, () => $"{monitor.Reason}");
         Assert.False(monitor.RequireCurrent().IsCancellationRequested);
     }
 

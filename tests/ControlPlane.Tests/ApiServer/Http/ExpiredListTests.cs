@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Time.Testing;
 
@@ -16,7 +17,7 @@ public sealed class ExpiredListTests
         var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
         var options = ServerFixture.Options() with { Time = time, History = TimeSpan.FromMinutes(10) };
         await using var host = await ApiServerHost.StartAsync(options, new LocalStore(), default);
-        using var http = new HttpClient { BaseAddress = host.Addresses[0], Timeout = ServerFixture.Deadline };
+        using var http = new HttpClient { BaseAddress = host.Addresses[0], Timeout = TestTimeout.Value };
         http.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
         await CreateAsync("/api/v1/namespaces", "paged");
         foreach (var name in (string[])["a", "b", "d"]) await CreateAsync(ConfigMaps, name);

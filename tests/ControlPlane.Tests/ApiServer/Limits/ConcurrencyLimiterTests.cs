@@ -1,5 +1,6 @@
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Limits;
+using ControlPlane.Harness;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.ApiServer.Limits;
@@ -33,8 +34,8 @@ public sealed class ConcurrencyLimiterTests
         first.Dispose();
         // Dispose is idempotent.
         first.Dispose();
-        (await other.WaitAsync(ServerFixture.Deadline)).Dispose();
-        (await more.WaitAsync(ServerFixture.Deadline)).Dispose();
+        (await other.OrTimeoutAsync()).Dispose();
+        (await more.OrTimeoutAsync()).Dispose();
         second.Dispose();
         Assert.Equal(0, gate.InUseCount);
     }
@@ -48,7 +49,7 @@ public sealed class ConcurrencyLimiterTests
         var third = AcquireAsync(gate, "a");
         var other = AcquireAsync(gate, "b");
         seat.Dispose();
-        foreach (var next in new[] { second, other, third }) (await next.WaitAsync(ServerFixture.Deadline)).Dispose();
+        foreach (var next in new[] { second, other, third }) (await next.OrTimeoutAsync()).Dispose();
         Assert.Equal(0, gate.InUseCount);
     }
 
@@ -59,7 +60,7 @@ public sealed class ConcurrencyLimiterTests
         var seat = await AcquireImmediatelyAsync(gate, "a");
         var late = AcquireAsync(gate, "b");
         _time.Advance(Timeout);
-        var rejection = await Assert.ThrowsAsync<ApiException>(() => late.WaitAsync(ServerFixture.Deadline));
+        var rejection = await Assert.ThrowsAsync<ApiException>(() => late.OrTimeoutAsync());
         Assert.Equal((429, 1), (rejection.Status.Code, rejection.Status.Details!.RetryAfterSeconds));
         seat.Dispose();
         (await AcquireImmediatelyAsync(gate, "b")).Dispose();

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Time.Testing;
 
@@ -26,7 +27,7 @@ public sealed class NoisyClientTests
             .Select(last => new TcpClient(System.Net.IPEndPoint.Parse($"127.0.1.{last}:0"))).ToList();
         try
         {
-            var rejection = await await Task.WhenAny(pods.Select(FloodAsync)).WaitAsync(ServerFixture.Deadline);
+            var rejection = await await Task.WhenAny(pods.Select(FloodAsync)).OrTimeoutAsync();
             Assert.StartsWith("HTTP/1.1 429", rejection);
             Assert.Contains("Retry-After: 1\r\n", rejection);
             Assert.Equal(201, await CreateAsync("quiet", Reviews, "{}"));
@@ -49,7 +50,7 @@ public sealed class NoisyClientTests
 
         async Task<int> CreateAsync(string token, string path, string body)
         {
-            using var client = new HttpClient { BaseAddress = host.Addresses[0], Timeout = ServerFixture.Deadline };
+            using var client = new HttpClient { BaseAddress = host.Addresses[0], Timeout = TestTimeout.Value };
             client.DefaultRequestHeaders.Authorization = new("Bearer", token);
             return (await ServerFixture.SendAsync(client, "POST", path, body)).Code;
         }

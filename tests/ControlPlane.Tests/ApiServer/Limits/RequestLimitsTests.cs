@@ -1,6 +1,7 @@
 using System.Net;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Limits;
+using ControlPlane.Harness;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Time.Testing;
 
@@ -24,7 +25,7 @@ public sealed class RequestLimitsTests
         Assert.Equal(seats + 1, servedCount);
 
         end.SetResult();
-        await Task.WhenAll(requests).WaitAsync(ServerFixture.Deadline);
+        await Task.WhenAll(requests).OrTimeoutAsync();
         Assert.Equal(requests.Count, servedCount);
 
         Task WriteAsync(string user, int number)

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Time.Testing;
 
@@ -22,7 +23,7 @@ public sealed class UnreadResponseTests : IAsyncLifetime
     {
         _host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { Time = _time, ReadCountMax = 30 }, _store, CancellationToken.None);
-        await _host.Ready.WaitAsync(ServerFixture.Deadline);
+        await _host.Ready.OrTimeoutAsync();
         _client = NewClient(ServerFixture.AdminToken);
         for (var i = 0; i < ObjectCount; i++)
         {
@@ -97,7 +98,7 @@ public sealed class UnreadResponseTests : IAsyncLifetime
     private void PointAtServer(HttpClient client, string token)
     {
         client.BaseAddress = _host.Addresses[0];
-        client.Timeout = ServerFixture.Deadline;
+        client.Timeout = TestTimeout.Value;
         client.DefaultRequestHeaders.Authorization = new("Bearer", token);
     }
 

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Live;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Tests.ApiServer.Live;
@@ -71,8 +72,8 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
         var store = new LocalStore();
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { AllowedOrigins = [Board] }, store, CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
-        using var client = new HttpClient { BaseAddress = host.Addresses[0], Timeout = ServerFixture.Deadline };
+        await host.Ready.OrTimeoutAsync();
+        using var client = new HttpClient { BaseAddress = host.Addresses[0], Timeout = TestTimeout.Value };
 
         using var asked = await AskAsync(HttpMethod.Options, Board);
         Assert.Equal(204, (int)asked.StatusCode);
@@ -113,7 +114,7 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
 
     private static async Task<string> LineAsync(StreamReader reader)
     {
-        var line = await reader.ReadLineAsync().WaitAsync(ServerFixture.Deadline);
+        var line = await reader.ReadLineAsync().OrTimeoutAsync();
         Assert.NotNull(line);
         return line;
     }

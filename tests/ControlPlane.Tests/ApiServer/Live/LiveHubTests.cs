@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Live;
+using ControlPlane.Harness;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.AspNetCore.SignalR.Client;
 using Microsoft.Extensions.DependencyInjection;
@@ -53,8 +54,7 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
         // A response shows that the server has finished connecting.
         await Assert.ThrowsAsync<HubException>(() => connection.InvokeAsync("None"));
         await server.SendAsync("DELETE", $"{accounts}/board");
-        Assert.Contains(
-            "Unauthorized: the token was revoked", (await closed.Task.WaitAsync(ServerFixture.Deadline))?.Message);
+        Assert.Contains("Unauthorized: the token was revoked", (await closed.Task.OrTimeoutAsync())?.Message);
     }
 
     [Fact]
@@ -74,7 +74,7 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
         Assert.Equal("ADDED a", await NextAsync(events));
         await server.SendAsync("PATCH", $"{Definitions}/sites.live.test",
             """{"spec":{"names":{"shortNames":["st"]}}}""", "application/merge-patch+json");
-        Assert.False(await events.MoveNextAsync().AsTask().WaitAsync(ServerFixture.Deadline));
+        Assert.False(await events.MoveNextAsync().AsTask().OrTimeoutAsync());
     }
 
     [Theory]
@@ -132,7 +132,7 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
 
     private static async Task<string> NextAsync(IAsyncEnumerator<LiveEvent> events)
     {
-        Assert.True(await events.MoveNextAsync().AsTask().WaitAsync(ServerFixture.Deadline));
+        Assert.True(await events.MoveNextAsync().AsTask().OrTimeoutAsync());
         var json = events.Current.Object.Json;
         var name = json.IsEmpty
             ? ""
@@ -147,7 +147,7 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
             options => options.AccessTokenProvider = () => Task.FromResult(token));
         if (isMessagePack) builder.AddMessagePackProtocol();
         var connection = builder.Build();
-        await connection.StartAsync().WaitAsync(ServerFixture.Deadline);
+        await connection.StartAsync().OrTimeoutAsync();
         return connection;
     }
 }

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Live;
+using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer.Logs;
 using Microsoft.AspNetCore.SignalR;
 using Microsoft.AspNetCore.SignalR.Client;
@@ -41,7 +42,7 @@ public sealed class LiveLogsTests(ServerFixture server) : IClassFixture<ServerFi
         await agent.SendAsync(second.Id, "three\n");
         Assert.Equal(new("second", "main", "three"), await NextAsync());
 
-        async Task<LiveLogLine> NextAsync() => await lines.ReadAsync().AsTask().WaitAsync(ServerFixture.Deadline);
+        async Task<LiveLogLine> NextAsync() => await lines.ReadAsync().AsTask().OrTimeoutAsync();
     }
 
     [Fact]
@@ -110,7 +111,7 @@ public sealed class LiveLogsTests(ServerFixture server) : IClassFixture<ServerFi
 
     private static async Task<SchedulingEvent> NextAsync(IAsyncEnumerator<SchedulingEvent> events)
     {
-        Assert.True(await events.MoveNextAsync().AsTask().WaitAsync(ServerFixture.Deadline));
+        Assert.True(await events.MoveNextAsync().AsTask().OrTimeoutAsync());
         return events.Current;
     }
 
@@ -118,7 +119,7 @@ public sealed class LiveLogsTests(ServerFixture server) : IClassFixture<ServerFi
     {
         var connection = new HubConnectionBuilder().WithUrl(new Uri(server.Address, LiveHub.Path),
             options => options.AccessTokenProvider = () => Task.FromResult<string?>(ServerFixture.AdminToken)).Build();
-        await connection.StartAsync().WaitAsync(ServerFixture.Deadline);
+        await connection.StartAsync().OrTimeoutAsync();
         return connection;
     }
 }

@@ -5,6 +5,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.Harness;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using Microsoft.AspNetCore.SignalR.Client;
@@ -28,7 +29,7 @@ public sealed class ResumePropertyTests(ServerFixture server) : IClassFixture<Se
     {
         await using var connection = new HubConnectionBuilder().WithUrl(new Uri(server.Address, LiveHub.Path),
             options => options.AccessTokenProvider = () => Task.FromResult<string?>(ServerFixture.AdminToken)).Build();
-        await connection.StartAsync().WaitAsync(ServerFixture.Deadline);
+        await connection.StartAsync().OrTimeoutAsync();
         var random = new Random((int)PropertyTest.Seed + selector.Length);
         for (var history = 0; history < HistoryCount; history++)
         {
@@ -63,7 +64,7 @@ public sealed class ResumePropertyTests(ServerFixture server) : IClassFixture<Se
         HubConnection connection, LiveRequest request, View view, string last)
     {
         var steps = new List<View>();
-        using var stream = new CancellationTokenSource(ServerFixture.Deadline);
+        using var stream = TestTimeout.CreateSource();
         var resumed = request with { ResourceVersion = view.ResourceVersion };
         await foreach (var change in connection.StreamAsync<LiveEvent>("Watch", resumed, stream.Token))
         {

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Live;
+using ControlPlane.Harness;
 using Microsoft.AspNetCore.SignalR.Client;
 
 namespace ControlPlane.Tests.ApiServer.Live;
@@ -20,7 +21,7 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
             await using var connection = new HubConnectionBuilder().WithUrl(new Uri(server.Address, LiveHub.Path),
                 options => options.AccessTokenProvider = () => Task.FromResult<string?>(ServerFixture.AdminToken))
                 .Build();
-            await connection.StartAsync().WaitAsync(ServerFixture.Deadline);
+            await connection.StartAsync().OrTimeoutAsync();
             var request = new LiveRequest
             {
                 Kind = "ConfigMap",
@@ -30,7 +31,7 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
             await using var events = connection.StreamAsync<LiveEvent>("Watch", request).GetAsyncEnumerator();
             for (var count = 0; count < cutAfter && !seen.HasLast; count++)
             {
-                Assert.True(await events.MoveNextAsync().AsTask().WaitAsync(ServerFixture.Deadline));
+                Assert.True(await events.MoveNextAsync().AsTask().OrTimeoutAsync());
                 var json = events.Current.Object.Json;
                 seen.Apply(events.Current.Type, events.Current.ResourceVersion,
                     json.IsEmpty ? null : JsonNode.Parse(Encoding.UTF8.GetString(json.Span)));
@@ -53,7 +54,7 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
             // Count lines, not events, so that the connection can break in the middle of an event.
             for (var count = 0; count < 3 * cutAfter && !seen.HasLast; count++)
             {
-                var line = await reader.ReadLineAsync().WaitAsync(ServerFixture.Deadline);
+                var line = await reader.ReadLineAsync().OrTimeoutAsync();
                 Assert.NotNull(line);
                 if (!line.StartsWith("data: ")) continue;
                 var data = JsonNode.Parse(line[6..])!;

@@ -3,6 +3,7 @@ using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Wire;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Logs;
 
@@ -31,7 +32,7 @@ internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
     {
         var socket = new ClientWebSocket();
         socket.Options.SetRequestHeader("Authorization", "Bearer " + ServerFixture.SimulatedToken);
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         await socket.ConnectAsync(
             new UriBuilder(server.Address) { Scheme = "ws", Path = AgentStream.Path }.Uri, deadline.Token);
         var agent = new FakeAgent(socket);
@@ -42,7 +43,7 @@ internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
 
     public async Task<AgentStreamMessage> NextAsync()
     {
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         var buffer = new byte[64 * 1024];
         var read = await socket.ReceiveAsync(buffer.AsMemory(), deadline.Token);
         Assert.Equal(WebSocketMessageType.Text, read.MessageType);
@@ -53,7 +54,7 @@ internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
     /// <summary>Returns the server's close reason.</summary>
     public async Task<string?> WhenClosedAsync()
     {
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         var read = await socket.ReceiveAsync(new byte[1024], deadline.Token);
         Assert.Equal(WebSocketMessageType.Close, read.MessageType);
         socket.Dispose();
@@ -75,7 +76,7 @@ internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, deadline.Token);
         socket.Dispose();
     }

@@ -2,6 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Tests.ApiServer.Security;
@@ -19,7 +20,7 @@ public sealed class CertificateTests
             ClientTrust = new(authority.Certificate),
         };
         await using var host = await ApiServerHost.StartAsync(options, new LocalStore(), CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        await host.Ready.OrTimeoutAsync();
 
         using (var admin = Client(host, authority.Issue("CN=alice, O=system:masters", isServer: false)))
         {
@@ -50,7 +51,7 @@ public sealed class CertificateTests
         {
             BaseAddress = host.Addresses[0],
             DefaultRequestVersion = HttpVersion.Version20,
-            Timeout = ServerFixture.Deadline,
+            Timeout = TestTimeout.Value,
         };
     }
 

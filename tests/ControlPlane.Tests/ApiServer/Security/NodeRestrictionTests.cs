@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer.Authorization;
 
 namespace ControlPlane.Tests.ApiServer.Security;
@@ -115,7 +116,7 @@ public sealed class NodeRestrictionTests(ServerFixture server) : IClassFixture<S
         using var response = await agent.GetAsync(
             $"/api/v1/namespaces/{space}/pods?watch=1", HttpCompletionOption.ResponseHeadersRead);
         using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
-        var first = JsonNode.Parse((await reader.ReadLineAsync().WaitAsync(ServerFixture.Deadline))!)!;
+        var first = JsonNode.Parse((await reader.ReadLineAsync().OrTimeoutAsync())!)!;
         Assert.Equal("mine", first["object"]!["metadata"]!["name"]!.ToString());
     }
 

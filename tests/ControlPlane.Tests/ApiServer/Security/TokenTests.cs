@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Time.Testing;
 
@@ -199,7 +200,7 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { TokenKeys = () => keys, Time = time }, new LocalStore(),
             CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        await host.Ready.OrTimeoutAsync();
         using var client = server.Client(ServerFixture.AdminToken);
         client.BaseAddress = host.Addresses[0];
         var issued = await ServerFixture.SendAsync(
@@ -229,7 +230,7 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
         var time = new FakeTimeProvider(DateTimeOffset.UnixEpoch.AddYears(56));
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { Time = time }, new LocalStore(), stop);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        await host.Ready.OrTimeoutAsync();
         using var client = server.Client(ServerFixture.AdminToken);
         client.BaseAddress = host.Addresses[0];
         await ServerFixture.SendAsync(client, "POST", Accounts, """{"metadata":{"name":"shop-ci"}}""");
@@ -246,7 +247,7 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
         var ofAccount = await ServerFixture.SendAsync(client, "POST", $"{Accounts}/shop-ci/token", """{"spec":{}}""");
         using var watch = new StreamReader(await client.GetStreamAsync($"{Accounts}?watch=true", stop));
         time.Advance(TimeSpan.FromSeconds(600));
-        await Assert.ThrowsAnyAsync<IOException>(() => watch.ReadToEndAsync().WaitAsync(ServerFixture.Deadline));
+        await Assert.ThrowsAnyAsync<IOException>(() => watch.ReadToEndAsync().OrTimeoutAsync());
         Assert.Equal(401, (await ServerFixture.SendAsync(client, "GET", Accounts)).Code);
         client.DefaultRequestHeaders.Authorization = new("Bearer", ofAccount.Response.Text("status", "token"));
         Assert.Equal(403, (await ServerFixture.SendAsync(client, "GET", Accounts)).Code);
@@ -263,7 +264,7 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
         var before = new TokenIssuer(() => onlyOld, time);
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { TokenKeys = () => both, Time = time }, store, CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        await host.Ready.OrTimeoutAsync();
         using var client = server.Client(ServerFixture.AdminToken);
         client.BaseAddress = host.Addresses[0];
         var uid = (await ServerFixture.SendAsync(client, "POST", "/api/v1/namespaces/default/serviceaccounts",
@@ -295,8 +296,8 @@ public sealed class TokenTests(ServerFixture server) : IClassFixture<ServerFixtu
         Assert.False(await server.Host.Revocations.IsRevokedAsync(session, CancellationToken.None));
 
         await server.SendAsync("DELETE", $"{Root}/serviceaccounts/robot");
-        await Assert.ThrowsAnyAsync<IOException>(() => watch.ReadToEndAsync().WaitAsync(ServerFixture.Deadline));
-        await revoked.Task.WaitAsync(ServerFixture.Deadline);
+        await Assert.ThrowsAnyAsync<IOException>(() => watch.ReadToEndAsync().OrTimeoutAsync());
+        await revoked.Task.OrTimeoutAsync();
         Assert.True(await server.Host.Revocations.IsRevokedAsync(session, CancellationToken.None));
     }
 

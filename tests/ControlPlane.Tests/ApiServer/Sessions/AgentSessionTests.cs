@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Net.WebSockets;
 using ControlPlane.ApiServer.Sessions;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Sessions;
 
@@ -21,7 +22,7 @@ public sealed class AgentSessionTests
 
         await link.CancelAsync();
 
-        var failure = await Record.ExceptionAsync(() => receiving.WaitAsync(ServerFixture.Deadline));
+        var failure = await Record.ExceptionAsync(() => receiving.OrTimeoutAsync());
         Assert.True(SessionEnd.Is(failure!), $"{failure}");
         Assert.True(session.IsLost);
     }

@@ -1,6 +1,7 @@
 using System.Text;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Harness;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 
@@ -33,7 +34,7 @@ public sealed class DamagedValueTests(ServerFixture server) : IClassFixture<Serv
         var list = await server.Host.Client.ListAsync(
             ConfigMap.Resource, new ListQuery { Namespace = @namespace }, CancellationToken.None);
         Assert.Equal(["a", "c"], list.Items.Select(item => item.Name));
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         var seen = new List<string>();
         await foreach (var step in server.Host.Client.WatchAsync(
             ConfigMap.Resource, new ListQuery { Namespace = @namespace }, 1, deadline.Token))

@@ -1,4 +1,5 @@
 using ControlPlane.ApiServer.Transport;
+using ControlPlane.Harness;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.ApiServer.Transport;
@@ -18,20 +19,20 @@ public sealed class HandshakeQueueTests
         var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         // The first handshake blocks, and can start on its caller's thread.
         var first = Task.Run(() => ServeAsync(0));
-        await entered.Task.WaitAsync(ServerFixture.Deadline);
+        await entered.Task.OrTimeoutAsync();
         Task[] serving = [first, ServeAsync(1), ServeAsync(2), ServeAsync(3)];
 
         connections[2].Abort();
-        await serving[2].WaitAsync(ServerFixture.Deadline);
+        await serving[2].OrTimeoutAsync();
         busy.Set();
-        await Task.WhenAll(serving).WaitAsync(ServerFixture.Deadline);
+        await Task.WhenAll(serving).OrTimeoutAsync();
 
         Assert.Equal([0, 3, 1], order);
 
         Task ServeAsync(int number) => queue.InvokeAsync(connections[number], async started =>
         {
             entered.TrySetResult();
-            Assert.True(busy.Wait(ServerFixture.Deadline));
+            Assert.True(busy.Wait(TestTimeout.Value));
             order.Add(number);
             Assert.Equal(5, (await started.Transport.Input.ReadAsync()).Buffer.Length);
         });
@@ -61,10 +62,10 @@ public sealed class HandshakeQueueTests
         var waiting = queue.InvokeAsync(silent, _ => throw new InvalidOperationException("nothing was sent"));
         var stalling = queue.InvokeAsync(stalled, _ => stall.Task);
 
-        await queue.InvokeAsync(healthy, _ => Task.CompletedTask).WaitAsync(ServerFixture.Deadline);
+        await queue.InvokeAsync(healthy, _ => Task.CompletedTask).OrTimeoutAsync();
 
         Assert.False(waiting.IsCompleted || stalling.IsCompleted);
         _time.Advance(HandshakeQueue.HelloTimeout);
-        await waiting.WaitAsync(ServerFixture.Deadline);
+        await waiting.OrTimeoutAsync();
     }
 }

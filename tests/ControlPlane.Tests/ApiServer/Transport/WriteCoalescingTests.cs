@@ -1,5 +1,6 @@
 using System.Buffers;
 using ControlPlane.ApiServer.Transport;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Transport;
 
@@ -24,7 +25,7 @@ public sealed class WriteCoalescingTests
 
         Assert.InRange(WriteCoalescing.BufferedBytesMax - flushed, 0, FlushSize);
         client.Resumed.SetResult();
-        await serving.WaitAsync(ServerFixture.Deadline);
+        await serving.OrTimeoutAsync();
 
         Assert.Equal(bytes, client.ToArray());
         Assert.InRange(client.WriteCount, 1, bytes.Length / FlushSize / 20);
@@ -39,7 +40,7 @@ public sealed class WriteCoalescingTests
                 Assert.True((await connection.Transport.Output.WriteAsync(new byte[1 << 20])).IsCompleted),
             client, MemoryPool<byte>.Shared);
         client.Resumed.SetException(new IOException("connection reset"));
-        await serving.WaitAsync(ServerFixture.Deadline);
+        await serving.OrTimeoutAsync();
     }
 
     private sealed class StalledStream : MemoryStream

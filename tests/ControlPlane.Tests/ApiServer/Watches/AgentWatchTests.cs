@@ -25,7 +25,7 @@ public sealed class AgentWatchTests : IAsyncLifetime
 {
     private readonly ServerFixture _server = new();
     private readonly Random _random = new((int)PropertyTest.Seed);
-    private readonly CancellationTokenSource _timeout = new(2 * ServerFixture.Deadline);
+    private readonly CancellationTokenSource _timeout = TestTimeout.CreateSource();
     private readonly List<ApiConnection> _connections = [];
 
     private long Revision => _server.Store.Latest.Revision.Value;

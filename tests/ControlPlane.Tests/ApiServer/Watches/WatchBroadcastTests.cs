@@ -97,7 +97,7 @@ public sealed class WatchBroadcastTests : IAsyncDisposable
         {
             await ChangeAsync(("a", "x"));
             return slow.Output.BroadcastCount;
-        }, count => count > 1, ServerFixture.Deadline);
+        }, count => count > 1);
         await UntilDeliveredAsync(_watchers);
         AssertExact(slow);
         AssertExact(quick);
@@ -153,7 +153,7 @@ public sealed class WatchBroadcastTests : IAsyncDisposable
 
         await ChangeAsync(("a", "x"));
 
-        await Assert.ThrowsAsync<ConnectionAbortedException>(() => closed.Running.WaitAsync(ServerFixture.Deadline));
+        await Assert.ThrowsAsync<ConnectionAbortedException>(() => closed.Running.OrTimeoutAsync());
         await ChangeAsync(("b", "x"));
         await UntilDeliveredAsync([open]);
     }

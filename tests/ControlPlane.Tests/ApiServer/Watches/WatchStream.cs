@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Watches;
 
@@ -28,7 +29,7 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Returns the next event, or null at the end of the stream.</summary>
     public async Task<JsonObject?> NextAsync()
     {
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         var line = await _reader.ReadLineAsync(deadline.Token);
         return line is null ? null : (JsonObject)JsonNode.Parse(line)!;
     }

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.WebSockets;
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Watches;
 
@@ -26,8 +27,7 @@ public sealed class WebSocketWatchTests(ServerFixture server) : IClassFixture<Se
                 (type, $"{received["type"]} {received["object"]!["metadata"]!["name"]}", bytes[^1]));
         }
 
-        await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, CancellationToken.None)
-            .WaitAsync(ServerFixture.Deadline);
+        await socket.CloseAsync(WebSocketCloseStatus.NormalClosure, null, CancellationToken.None).OrTimeoutAsync();
         using var timed = await ConnectAsync($"{path}?watch=true&timeoutSeconds=1&labelSelector=none");
         Assert.Equal(WebSocketMessageType.Close, (await ReceiveAsync(timed)).Type);
         Assert.Equal((WebSocketCloseStatus.NormalClosure, null), (timed.CloseStatus, timed.SubProtocol));
@@ -89,13 +89,13 @@ public sealed class WebSocketWatchTests(ServerFixture server) : IClassFixture<Se
         configure?.Invoke(socket.Options);
         // A rejected handshake shows in HttpStatusCode.
         await socket.ConnectAsync(new($"ws://{server.Address.Authority}{path}"), CancellationToken.None)
-            .ContinueWith(connecting => connecting.Exception, TaskScheduler.Default).WaitAsync(ServerFixture.Deadline);
+            .ContinueWith(connecting => connecting.Exception, TaskScheduler.Default).OrTimeoutAsync();
         return socket;
     }
 
     private static async Task<(WebSocketMessageType Type, byte[] Bytes)> ReceiveAsync(WebSocket socket)
     {
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         var buffer = new byte[1 << 20];
         for (var length = 0; ;)
         {

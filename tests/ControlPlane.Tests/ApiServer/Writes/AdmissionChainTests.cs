@@ -10,6 +10,7 @@ using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Writes;
 
@@ -78,7 +79,7 @@ public sealed class AdmissionChainTests
         await api.CreateAsync(ResourceQuota.Resource, "q", "spec: {hard: {pods: '5'}}");
         _service.OnValidate = async _ =>
         {
-            await api.CreateAsync(Pod.Resource, "other", PodBody).WaitAsync(ServerFixture.Deadline);
+            await api.CreateAsync(Pod.Resource, "other", PodBody).OrTimeoutAsync();
             throw ApiErrors.BadRequest("denied");
         };
         var error = await Assert.ThrowsAsync<ApiException>(() => api.CreateAsync(Pod.Resource, "external", PodBody));

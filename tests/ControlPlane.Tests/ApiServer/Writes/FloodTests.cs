@@ -1,5 +1,6 @@
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Writes;
 
@@ -11,7 +12,7 @@ public sealed class FloodTests
         var clock = new ConflictInjectingClock("/registry/core/configmaps/default/a");
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { Time = clock }, clock.Store, CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        await host.Ready.OrTimeoutAsync();
         await host.Client.CreateAsync(
             ConfigMap.Resource, "default", """{"metadata":{"name":"a"}}"""u8.ToArray(), new(), CancellationToken.None);
         clock.ConflictsLeft = 50;

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.ApiServer.Writes;
 
@@ -14,7 +15,7 @@ public sealed class NamespaceRaceTests
         var clock = new ConflictInjectingClock("/registry/core/namespaces/default");
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { Time = clock }, clock.Store, CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        await host.Ready.OrTimeoutAsync();
         using var client = new HttpClient { BaseAddress = host.Addresses[0] };
         client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
         // The clock is read between the namespace check and the commit.
@@ -36,7 +37,7 @@ public sealed class NamespaceRaceTests
         var clock = new ConflictInjectingClock("/registry/core/namespaces/default");
         await using var host = await ApiServerHost.StartAsync(
             ServerFixture.Options() with { Time = clock }, clock.Store, CancellationToken.None);
-        await host.Ready.WaitAsync(ServerFixture.Deadline);
+        await host.Ready.OrTimeoutAsync();
         clock.ConflictsLeft = int.MaxValue;
         var rejection = await Assert.ThrowsAsync<ApiException>(() => host.Client.CreateAsync(
             ConfigMap.Resource, "default", """{"metadata":{"name":"a"}}"""u8.ToArray(), new(), CancellationToken.None));

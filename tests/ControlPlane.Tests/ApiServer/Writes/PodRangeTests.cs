@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Harness;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -87,7 +88,7 @@ public sealed class PodRangeTests
         _api.Patch(new(ConfigMap.Resource, "kube-system", "cluster-network"),
             Given.Parse("{'data':{'cluster-cidr':'10.8.0.0/24,10.9.0.0/24'}}"));
         time.Advance(PodCidrRequester.Interval);
-        Assert.Equal("10.9.0.0/24", (await request.WaitAsync(TimeSpan.FromMinutes(1))).Spec.PodCIDR);
+        Assert.Equal("10.9.0.0/24", (await request.OrTimeoutAsync()).Spec.PodCIDR);
     }
 
     [Fact]

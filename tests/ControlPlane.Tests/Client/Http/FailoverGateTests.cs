@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Harness;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Client.Http;
@@ -19,7 +20,7 @@ public sealed class FailoverGateTests : IDisposable
         _connection = new(ClientConfig.ForToken("https://a,https://b", ""), _servers, _time);
         _first = _connection.FetchAsync(HttpMethod.Get, "/first", cancellationToken: _cancelFirst.Token);
         _others = Task.WhenAll(Enumerable.Range(0, 5).Select(_ => _connection.FetchAsync(HttpMethod.Post, "/other")))
-            .WaitAsync(TimeSpan.FromSeconds(30));
+            .OrTimeoutAsync();
     }
 
     [Fact]

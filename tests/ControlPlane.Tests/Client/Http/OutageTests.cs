@@ -3,6 +3,7 @@ using System.Net;
 using ControlPlane.Api.Errors;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Harness;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Client.Http;
@@ -54,7 +55,7 @@ public sealed class OutageTests : IDisposable
         var requests = Task.WhenAll(GetAsync(), GetAsync(), GetAsync());
         Assert.Single(_servers.Dials);
         held.SetResult();
-        await requests.WaitAsync(TimeSpan.FromSeconds(30));
+        await requests.OrTimeoutAsync();
         Assert.Equal(3, _servers.Dials.Count);
     }
 

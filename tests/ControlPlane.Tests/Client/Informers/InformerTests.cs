@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
+using ControlPlane.Harness;
 using Microsoft.Extensions.Time.Testing;
 using static ControlPlane.Tests.Client.Informers.ScriptedClient;
 
@@ -10,8 +11,6 @@ namespace ControlPlane.Tests.Client.Informers;
 
 public sealed class InformerTests : IAsyncDisposable
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(10);
-
     private readonly ScriptedClient _client = new();
     private readonly FakeTimeProvider _time = new();
     private readonly CancellationTokenSource _stop = new();
@@ -91,7 +90,7 @@ public sealed class InformerTests : IAsyncDisposable
         Assert.Equal(5, _informer.Revision);
 
         _client.OnBookmarkRequested = () => stream.TryWrite(Bookmark(41));
-        Assert.True(await _informer.CatchUpAsync(40, _stop.Token).WaitAsync(Deadline));
+        Assert.True(await _informer.CatchUpAsync(40, _stop.Token).OrTimeoutAsync());
         Assert.Equal(41, _informer.Revision);
     }
 
@@ -137,15 +136,15 @@ public sealed class InformerTests : IAsyncDisposable
         _client.WillList(5, Pod("a", 3));
         var stream = _client.WillWatch();
         Start();
-        await _informer.WhenSynced(CancellationToken.None).WaitAsync(Deadline);
+        await _informer.WhenSynced(CancellationToken.None).OrTimeoutAsync();
         await SeenAsync(1);
 
         var late = Channel.CreateUnbounded<string>();
         using (_informer.OnChange(change => late.Writer.TryWrite(Describe(change))))
         {
             stream.TryWrite(Modified(Pod("a", 9)));
-            Assert.Equal("+a@3", await late.Reader.ReadAsync().AsTask().WaitAsync(Deadline));
-            Assert.Equal("a@3→9", await late.Reader.ReadAsync().AsTask().WaitAsync(Deadline));
+            Assert.Equal("+a@3", await late.Reader.ReadAsync().AsTask().OrTimeoutAsync());
+            Assert.Equal("a@3→9", await late.Reader.ReadAsync().AsTask().OrTimeoutAsync());
         }
     }
 
@@ -176,7 +175,7 @@ public sealed class InformerTests : IAsyncDisposable
         using var subscription = _informer.OnChange(_ => throw new InvalidOperationException("handler bug"));
         Start();
 
-        var error = await Assert.ThrowsAsync<InvalidOperationException>(() => _run.WaitAsync(Deadline));
+        var error = await Assert.ThrowsAsync<InvalidOperationException>(() => _run.OrTimeoutAsync());
         Assert.Equal("handler bug", error.Message);
     }
 
@@ -239,7 +238,7 @@ public sealed class InformerTests : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        await _run.WaitAsync(Deadline).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _run.OrTimeoutAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _stop.Dispose();
     }
 
@@ -257,11 +256,11 @@ public sealed class InformerTests : IAsyncDisposable
     private async Task<List<string>> SeenAsync(int count)
     {
         var seen = new List<string>();
-        while (seen.Count < count) seen.Add(await _seen.Reader.ReadAsync().AsTask().WaitAsync(Deadline));
+        while (seen.Count < count) seen.Add(await _seen.Reader.ReadAsync().AsTask().OrTimeoutAsync());
         return seen;
     }
 
-    private Task<string> NextRequestAsync() => _client.Requests.Reader.ReadAsync().AsTask().WaitAsync(Deadline);
+    private Task<string> NextRequestAsync() => _client.Requests.Reader.ReadAsync().AsTask().OrTimeoutAsync();
 
     /// <summary>Records the requested delays and skips them.</summary>
     private sealed class NoDelayTimeProvider : TimeProvider

@@ -2,6 +2,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Client;
 using ControlPlane.Client.Informers;
+using ControlPlane.Harness;
 using static ControlPlane.Tests.Client.Informers.ScriptedClient;
 
 namespace ControlPlane.Tests.Client.Informers;
@@ -46,7 +47,7 @@ public sealed class ListWatchTests
 
     private Task RunAsync(Action<string> onChange) =>
         _stream.RunAsync(_client, Pods, ListQuery.All, _ => { }, (_, item) => onChange(item.Name), default)
-            .WaitAsync(TimeSpan.FromSeconds(20));
+            .OrTimeoutAsync();
 
     private List<string> Requests()
     {

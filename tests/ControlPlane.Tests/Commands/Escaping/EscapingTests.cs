@@ -4,7 +4,7 @@ using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Cli;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Tests.ApiServer;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Commands.Escaping;
 
@@ -157,7 +157,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
     // Returns standard output and standard error together.
     private async Task<string> RunAsync(string command)
     {
-        using var deadline = new CancellationTokenSource(ServerFixture.Deadline);
+        using var deadline = TestTimeout.CreateSource();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token);
         var output = new MarkerWatcher(FollowObjects.Contains(command) ? stop : null) { NewLine = "\n" };
         var shared = TextWriter.Synchronized(output);

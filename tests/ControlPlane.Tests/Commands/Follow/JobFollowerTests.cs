@@ -21,8 +21,6 @@ public sealed class JobFollowerTests : IDisposable
     private const string Template =
         """{"spec":{"restartPolicy":"Never","containers":[{"name":"main","image":"i"}]}}""";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(20);
-
     private readonly TestApi _api = new();
     private readonly PodLogs _logs = new();
     private readonly Transcript _out = new();
@@ -54,7 +52,7 @@ public sealed class JobFollowerTests : IDisposable
         _logs.Of("pi-x").Writer.TryWrite("last words\n");
         _logs.Of("pi-x").Writer.Complete();
 
-        Assert.Equal(ExitCode.Success, await following.WaitAsync(Deadline));
+        Assert.Equal(ExitCode.Success, await following.OrTimeoutAsync());
         Assert.Equal(
             [
                 "job/pi        started",
@@ -90,7 +88,7 @@ public sealed class JobFollowerTests : IDisposable
             "message":"Job has reached the specified backoff limit"}]}
             """);
 
-        Assert.Equal(ExitCode.Failed, await following.WaitAsync(Deadline));
+        Assert.Equal(ExitCode.Failed, await following.OrTimeoutAsync());
         Assert.Equal(
             [
                 "job/bad       started",
@@ -115,7 +113,7 @@ public sealed class JobFollowerTests : IDisposable
         await _out.Until("job/hello-1");
         await _stop.CancelAsync();
 
-        Assert.Equal(ExitCode.Success, await following.WaitAsync(Deadline));
+        Assert.Equal(ExitCode.Success, await following.OrTimeoutAsync());
         Assert.Equal(["job/hello-1   started"], _out.Lines());
     }
 
@@ -130,7 +128,7 @@ public sealed class JobFollowerTests : IDisposable
         await _out.Until("40 of 100 done, 2 failed");
         await _stop.CancelAsync();
 
-        Assert.Equal(ExitCode.Interrupted, await following.WaitAsync(Deadline));
+        Assert.Equal(ExitCode.Interrupted, await following.OrTimeoutAsync());
         Assert.Equal(8, _out.Lines().Count(line => line.Contains("scheduled on", StringComparison.Ordinal)));
     }
 
@@ -187,7 +185,7 @@ public sealed class JobFollowerTests : IDisposable
 
         public Task Until(string text) => Eventually.UntilAsync(
             () => Lines().Any(line => line.Contains(text) || Narrowed(line).Contains(Narrowed(text))),
-            () => $"\"{text}\" was not printed; so far:\n{string.Join('\n', Lines())}", Deadline);
+            () => $"\"{text}\" was not printed; so far:\n{string.Join('\n', Lines())}");
 
         private static string Narrowed(string text) => text.Replace("  ", " ", StringComparison.Ordinal);
     }

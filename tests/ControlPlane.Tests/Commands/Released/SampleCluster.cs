@@ -18,8 +18,6 @@ internal sealed class SampleCluster(bool usesBinary) : IAsyncDisposable
 {
     private const string Samples = "tests/ControlPlane.Tests/Commands/Released/samples";
 
-    private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(2);
-
     private readonly Scratch _scratch = new();
     private readonly RootCommand _root = CommandRunner.NewTree();
     private readonly List<BinaryProcess> _processes = [];
@@ -63,7 +61,7 @@ internal sealed class SampleCluster(bool usesBinary) : IAsyncDisposable
         var command = _root.Parse(words).CommandResult.Command;
         if (SwitchValues.Find(command, "--kubeconfig") is not null) words.Add($"--kubeconfig={Kubeconfig}");
         if (!usesBinary) return CommandRunner.RunAsync(words);
-        return BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _scratch.DirectoryPath, null, words, Deadline);
+        return BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _scratch.DirectoryPath, null, words);
     }
 
     public async ValueTask DisposeAsync()
@@ -90,7 +88,7 @@ internal sealed class SampleCluster(bool usesBinary) : IAsyncDisposable
             Assert.All(_processes, process => Assert.False(process.HasExited, process.Output));
             last = await RunAsync(line);
             return last.Output.Contains(expected);
-        }, () => $"{line}: {last}", Deadline);
+        }, () => $"{line}: {last}");
     }
 
     // `plugin add` would compile one. This one has no program, and so gets a last error.

@@ -8,6 +8,7 @@ using ControlPlane.Client.Events;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -96,7 +97,7 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
         kinds.OnChange(_ => isFound.TrySetResult(kinds.Find(site.Resource.Kind) is not null));
 
         _running = Task.WhenAll(_running, informers.RunAsync(_leadership.Token), kinds.RunAsync(_leadership.Token));
-        Assert.True(await isFound.Task.WaitAsync(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken));
+        Assert.True(await isFound.Task.OrTimeoutAsync());
     }
 
     [Fact]

@@ -6,6 +6,7 @@ using ControlPlane.Client.Events;
 using ControlPlane.Controllers.Deployments;
 using ControlPlane.Controllers.ReplicaSets;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -20,9 +21,9 @@ public sealed class HugeDeploymentTests
     public HugeDeploymentTests() => _api = new(_time);
 
     [Theory]
-    [InlineData("\"25%\"", Explicit = true, Timeout = 240_000, Traits = ["Speed", "Slow"])]
-    [InlineData("\"2147483647%\"", Explicit = true, Timeout = 240_000, Traits = ["Speed", "Slow"])]
-    [InlineData("2147483647", Explicit = true, Timeout = 240_000, Traits = ["Speed", "Slow"])]
+    [InlineData("\"25%\"", Explicit = true, Timeout = TestTimeout.WholeTestMs, Traits = ["Speed", "Slow"])]
+    [InlineData("\"2147483647%\"", Explicit = true, Timeout = TestTimeout.WholeTestMs, Traits = ["Speed", "Slow"])]
+    [InlineData("2147483647", Explicit = true, Timeout = TestTimeout.WholeTestMs, Traits = ["Speed", "Slow"])]
     public async Task Two_billion_replicas_are_rolled_and_scaled_without_overflow_and_5000_pods_wait_for_a_node(
         string surge)
     {

@@ -6,6 +6,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Controllers.Runtime.Plugins;
+using ControlPlane.Harness;
 using static ControlPlane.Tests.Controllers.Plugins.PluginRig;
 
 namespace ControlPlane.Tests.Controllers.Plugins;
@@ -120,7 +121,7 @@ public sealed class CallTests : IAsyncDisposable
         await _rig.StartAsync(new Scripted((item, _) =>
             new Plan().Delete(item).Call("notify", "", _ => Task.FromResult($"{called.TrySetResult()}"))));
         var site = _rig.Create("site");
-        await called.Task.WaitAsync(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
+        await called.Task.OrTimeoutAsync();
         Assert.Null(_rig.Api.Find(site.Key));
     }
 

@@ -105,7 +105,7 @@ public sealed class FaultIsolatorTests : IDisposable
             }),
             faults);
         var bad = rig.Create("bad", """{"hangs":""}""");
-        await time.Created.Task.WaitAsync(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
+        await time.Created.Task.OrTimeoutAsync();
         time.Advance(FaultIsolator.ReconcileTimeout);
         var reported = await rig.EventAsync("SetAside");
         Assert.StartsWith("bad", reported.Metadata.Name);

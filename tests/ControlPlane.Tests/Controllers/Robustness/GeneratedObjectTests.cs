@@ -226,7 +226,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
     // Three generations of children: Deployment, ReplicaSet, Pod.
     private async Task ConvergeAsync()
     {
-        using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(120));
+        using var deadline = TestTimeout.CreateSource();
         for (var generation = 0; generation < 3; generation++)
         {
             var revision = _api.Revision;

@@ -179,7 +179,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
         var deaf = new AlwaysCreating();
         Start(null, context => new ReconcilerController<ConfigMap, AlwaysCreating>(context, deaf, 1));
         _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"any"}}"""));
-        var taken = await deaf.NineAttempts.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
+        var taken = await deaf.NineAttempts.OrTimeoutAsync();
 
         // The backoff is 5 ms, 10 ms, 20 ms and so on. Without it, nine attempts take only a millisecond or two.
         Assert.True(taken > TimeSpan.FromMilliseconds(100), $"nine attempts in {taken.TotalMilliseconds} ms");
@@ -190,7 +190,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     {
         await RunningJob();
         await _leadership.CancelAsync();
-        await _running.WaitAsync(TimeSpan.FromSeconds(60));
+        await _running.OrTimeoutAsync();
     }
 
     private const string FiveOf = """{"metadata":{"name":"NAME"},"spec":{"completions":5,"parallelism":3,"backoffLimit":0,"template":{"spec":{"restartPolicy":"Never","containers":[{"name":"c","image":"i"}]}}}}""";

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using ControlPlane.Client.Events;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -20,7 +21,7 @@ public sealed class KeyedControllerTests
         using var stop = new CancellationTokenSource();
         controller.Wake("key");
         var running = controller.RunAsync(stop.Token);
-        await controller.Succeeded.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
+        await controller.Succeeded.OrTimeoutAsync();
         Assert.Equal(4, controller.Attempts);
         Assert.Equal(hasCallback ? 3 : 0, controller.Delays.Count);
         await stop.CancelAsync();
@@ -44,7 +45,7 @@ public sealed class KeyedControllerTests
             TaskCreationOptions.None, new ConcurrentExclusiveSchedulerPair().ExclusiveScheduler);
 
         Assert.Equal(0, attempts);
-        await controller.Succeeded.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
+        await controller.Succeeded.OrTimeoutAsync();
         await stop.CancelAsync();
         await running;
     }

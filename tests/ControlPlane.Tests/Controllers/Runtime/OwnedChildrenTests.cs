@@ -100,7 +100,7 @@ public sealed class OwnedChildrenTests : IAsyncLifetime
         var site = Make("""{"image":"web:1","port":"1"}""");
         var first = await _api.Until(() => _api.Find<Pod>("ns", "site"), "the pod");
         _api.Patch(site.Key, Parse("""{"data":{"image":""}}"""));
-        await _rejected.Task.WaitAsync(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
+        await _rejected.Task.OrTimeoutAsync();
         Assert.Equal(first.Metadata.Uid, _api.Find<Pod>("ns", "site")!.Metadata.Uid);
     }
 

@@ -4,6 +4,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Harness;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
 
@@ -16,7 +17,7 @@ public sealed class ReconcilerControllerTests
     [Fact]
     public async Task A_reconciler_that_sees_a_new_version_of_an_object_also_sees_the_children_from_before_it()
     {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        using var timeout = TestTimeout.CreateSource();
         var api = new TestApi();
         var observations = Channel.CreateUnbounded<Observation>();
         var job = api.Create(Job.Resource, Given.Parse("{'metadata':{'name':'j'},'spec':{" + Template + "}}"));
@@ -45,7 +46,7 @@ public sealed class ReconcilerControllerTests
     [Fact]
     public async Task A_plan_creates_no_more_children_once_its_object_is_deleted()
     {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        using var timeout = TestTimeout.CreateSource();
         var api = new TestApi();
         var job = api.Create(Job.Resource, Given.Parse("{'metadata':{'name':'j'},'spec':{" + Template + "}}"));
         var nextSeen = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -58,7 +59,7 @@ public sealed class ReconcilerControllerTests
             {
                 api.Delete(job.Key, new(DeletePropagation.Background));
                 api.Create(Job.Resource, Given.Parse("{'metadata':{'name':'next'},'spec':{" + Template + "}}"));
-                Assert.True(SpinWait.SpinUntil(() => jobs.Cache.Get("ns", "j") is null, TimeSpan.FromMinutes(1)));
+                Assert.True(SpinWait.SpinUntil(() => jobs.Cache.Get("ns", "j") is null, TestTimeout.Value));
             }
         });
         var running = runtime.RunAsync(timeout.Token);

@@ -11,6 +11,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using static ControlPlane.Tests.Agent.Runtimes.RuntimeNode;
@@ -21,7 +22,7 @@ namespace ControlPlane.Tests.Controllers.Runtime;
 public sealed class WarmStandbyTests : IAsyncDisposable
 {
     private readonly TestApi _api = new();
-    private readonly CancellationTokenSource _stopping = new(TimeSpan.FromMinutes(1));
+    private readonly CancellationTokenSource _stopping = TestTimeout.CreateSource();
     private readonly SharedCaches _caches;
     private readonly List<Task> _running = [];
 

@@ -96,7 +96,7 @@ public sealed class DifferentialTests
 
     private static async Task<string> ChangesAsync(EtcdConnection etcd, Revision after, Revision through)
     {
-        using var call = etcd.Watches.Watch(deadline: EtcdDeadlines.Deadline(TimeSpan.FromSeconds(10)));
+        using var call = etcd.Watches.Watch(deadline: EtcdDeadlines.Deadline(TestTimeout.Value));
         await call.RequestStream.WriteAsync(new WatchRequest
         {
             CreateRequest = new WatchCreateRequest

@@ -12,8 +12,6 @@ namespace ControlPlane.Tests.Etcd.Client;
 /// <summary>Tests reads, writes and watches against a faulty etcd.</summary>
 public sealed class EtcdStoreTests
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(20);
-
     [Fact]
     public async Task An_interrupted_watch_resumes_without_gaps_or_duplicates()
     {
@@ -159,7 +157,7 @@ public sealed class EtcdStoreTests
 
     private static async Task ReachAsync(EtcdStore store, FakeEtcd etcd)
     {
-        using var timeout = new CancellationTokenSource(Deadline);
+        using var timeout = TestTimeout.CreateSource();
         await store.WaitForChangeAsync(new Revision(etcd.View.Revision.Value - 1), timeout.Token);
     }
 

@@ -13,8 +13,6 @@ namespace ControlPlane.Tests.Etcd.Client;
 /// <summary>Tests leader election, leases and batches on a real etcd, in real time.</summary>
 public sealed class RealEtcdTests : IAsyncLifetime
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
-
     private readonly Scratch _scratch = new();
     private EtcdServer? _etcd;
 
@@ -184,7 +182,7 @@ public sealed class RealEtcdTests : IAsyncLifetime
 
     private static async Task<Leadership> LeadershipAsync(EtcdStore store, Func<Leadership, bool> isWanted)
     {
-        using var timeout = new CancellationTokenSource(Deadline);
+        using var timeout = TestTimeout.CreateSource();
         var leadership = store.Leadership;
         while (!isWanted(leadership)) leadership = await store.WaitForLeadershipChangeAsync(leadership, timeout.Token);
         return leadership;
@@ -192,13 +190,13 @@ public sealed class RealEtcdTests : IAsyncLifetime
 
     private static async Task MembersAsync(EtcdStore store, int count)
     {
-        using var timeout = new CancellationTokenSource(Deadline);
+        using var timeout = TestTimeout.CreateSource();
         while (store.Members.Count != count) await store.WaitForChangeAsync(store.Latest.Revision, timeout.Token);
     }
 
     private static async Task UntilAsync(EtcdStore store, Func<StoreView, bool> isReached)
     {
-        using var timeout = new CancellationTokenSource(Deadline);
+        using var timeout = TestTimeout.CreateSource();
         // Leases change without a revision, so poll. The round trip to etcd is delay enough.
         while (!isReached(store.Latest)) await store.ReadAsync(timeout.Token);
     }

@@ -1,9 +1,9 @@
 using System.Threading.Channels;
 using ControlPlane.Etcd.Leases;
 using ControlPlane.Etcd.Protocol;
+using ControlPlane.Harness;
 using ControlPlane.Store;
 using Grpc.Core;
-using static ControlPlane.Tests.Etcd.TestEndpoint;
 
 namespace ControlPlane.Tests.Etcd.Leases;
 
@@ -13,7 +13,7 @@ public sealed class RenewalStreamTests : IDisposable
     private readonly Channel<LeaseKeepAliveRequest> _requests = Channel.CreateUnbounded<LeaseKeepAliveRequest>();
     private readonly Channel<long> _responses = Channel.CreateUnbounded<long>();
     private readonly Channel<Renewal> _renewals = Channel.CreateUnbounded<Renewal>();
-    private readonly CancellationTokenSource _ending = new(Deadline);
+    private readonly CancellationTokenSource _ending = TestTimeout.CreateSource();
 
     public void Dispose() => _ending.Dispose();
 

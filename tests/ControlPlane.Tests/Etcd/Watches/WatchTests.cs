@@ -1,4 +1,5 @@
 using ControlPlane.Etcd.Protocol;
+using ControlPlane.Harness;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
@@ -12,7 +13,7 @@ namespace ControlPlane.Tests.Etcd.Watches;
 public sealed class WatchTests : IAsyncLifetime
 {
     private readonly FakeTimeProvider _time = new();
-    private readonly CancellationTokenSource _deadline = new(Deadline);
+    private readonly CancellationTokenSource _deadline = TestTimeout.CreateSource();
     private TestEndpoint _endpoint = null!;
 
     public async ValueTask InitializeAsync() =>
@@ -273,7 +274,7 @@ public sealed class WatchTests : IAsyncLifetime
 
     [Theory]
     [InlineData(40)]
-    [InlineData(200, Explicit = true, Timeout = 240_000, Traits = ["Speed", "Slow"])]
+    [InlineData(200, Explicit = true, Timeout = TestTimeout.WholeTestMs, Traits = ["Speed", "Slow"])]
     public async Task Busy_watches_of_one_stream_get_every_event_and_the_last_one_without_another_write(
         int transactions)
     {
@@ -306,7 +307,7 @@ public sealed class WatchTests : IAsyncLifetime
         for (var left = watches; left > 0;)
         {
             // The deadline is for a stall. All the events together can take longer on a busy host.
-            _deadline.CancelAfter(Deadline);
+            _deadline.CancelAfter(TestTimeout.Value);
             var response = await NextAsync(call);
             foreach (var one in response.Events) seen[response.WatchId, one.Kv.ModRevision]++;
             // Responses contain complete revisions, so the last revision's response finishes this watch.

@@ -11,8 +11,6 @@ namespace ControlPlane.Tests.Replica.Hosting;
 /// <summary>An in-process cluster on loopback, with its data in a temporary directory.</summary>
 internal sealed class HostGroup : IAsyncDisposable
 {
-    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
-
     private readonly string _directory = Directory.CreateTempSubdirectory("replica-").FullName;
     private readonly List<ReplicaHost?> _hosts = [];
     private readonly List<PeerAddress> _members;
@@ -156,7 +154,7 @@ internal sealed class HostGroup : IAsyncDisposable
     }
 
     public Task UntilAsync(string what, Func<bool> isReached) =>
-        Eventually.UntilAsync(isReached, () => $"waited for {what}:\n{Dump()}", Deadline);
+        Eventually.UntilAsync(isReached, () => $"waited for {what}:\n{Dump()}");
 
     public async Task<ProposalOutcome> PutAsync(int index, string key, string value) =>
         await this[index].ProposeAsync(

@@ -1,3 +1,4 @@
+using ControlPlane.Harness;
 using ControlPlane.Replica.Hosting;
 
 namespace ControlPlane.Tests.Replica.Hosting;
@@ -21,10 +22,10 @@ public sealed class LoopThreadTests
         await Task.WhenAll(Enumerable.Range(0, PosterCount)
             .Select(_ => ControlPlane.Replica.DedicatedThread.RunAsync("poster", Post)));
 
-        var timeout = TimeSpan.FromSeconds(30);
-        Assert.True(SpinWait.SpinUntil(() => Volatile.Read(ref handled) == PosterCount * InputsEach, timeout));
+        Assert.True(SpinWait.SpinUntil(
+            () => Volatile.Read(ref handled) == PosterCount * InputsEach, TestTimeout.Value));
         thread.Stop();
-        await running.WaitAsync(timeout, TestContext.Current.CancellationToken);
+        await running.OrTimeoutAsync();
         Assert.Equal(0, pooled);
 
         void Post()

@@ -1,3 +1,4 @@
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
 
@@ -166,7 +167,7 @@ public sealed class MembershipTests
     public async Task Members_that_are_all_reachable_and_empty_form_the_cluster()
     {
         await using var group = await HostGroup.StartAsync(0, options => options with { IsNewCluster = false }, 3);
-        await Task.WhenAll(Enumerable.Range(0, 3).Select(group.StartAsync)).WaitAsync(TimeSpan.FromSeconds(30));
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(group.StartAsync)).OrTimeoutAsync();
         await group.PutCommittedAsync(await group.LeaderAsync(), "a", "1");
         Assert.Equal(3, group[0].Members.Count);
     }

@@ -1,3 +1,4 @@
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Store;
@@ -75,7 +76,7 @@ public sealed class ReplicaHostTests
         await group.StopAsync(0);
         var last = await group.LeaderAsync();
         await group.StopAsync(3 - last);
-        await group.StopAsync(last).WaitAsync(TimeSpan.FromMinutes(1));
+        await group.StopAsync(last).OrTimeoutAsync();
     }
 
     [Fact]

@@ -1,3 +1,5 @@
+using ControlPlane.Harness;
+
 namespace ControlPlane.Tests.Replica.Hosting;
 
 /// <summary>Runs alone, because it blocks the process's thread pool.</summary>
@@ -24,7 +26,7 @@ public sealed class StarvedPoolTests
             _ = group.PutAsync(follower, "key", "starved");
             Assert.True(SpinWait.SpinUntil(
                 () => Enumerable.Range(0, 3).All(member => HostGroup.Value(group[member].Latest, "key") == "starved"),
-                TimeSpan.FromSeconds(10)));
+                TestTimeout.Value));
             Assert.False(hasPoolRun);
         }
         finally

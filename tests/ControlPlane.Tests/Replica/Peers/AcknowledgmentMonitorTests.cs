@@ -49,8 +49,7 @@ public sealed class AcknowledgmentMonitorTests
         await socket.SendAsync(new byte[1000]);
 
         var expected = before with { AcknowledgedBytes = before.AcknowledgedBytes + 1000 };
-        await Eventually.UntilAsync(
-            () => TcpInfo.Read(socket) == expected, () => $"{TcpInfo.Read(socket)}", TimeSpan.FromSeconds(30));
+        await Eventually.UntilAsync(() => TcpInfo.Read(socket) == expected, () => $"{TcpInfo.Read(socket)}");
         socket.Dispose();
         Assert.Null(TcpInfo.Read(socket));
     }

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using ControlPlane.Harness;
 using ControlPlane.Raft;
 using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Membership;
@@ -67,7 +68,7 @@ public sealed class SnapshotTransferTests
     private static async Task<(ReceivedSnapshot? Received, long SentBytes)> TransferAsync(
         Side from, Side to, long sentBytesMax = long.MaxValue)
     {
-        using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        using var deadline = TestTimeout.CreateSource();
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         using var client = new TcpClient();
