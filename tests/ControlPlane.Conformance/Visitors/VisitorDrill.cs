@@ -101,15 +101,15 @@ internal sealed class VisitorDrill(VisitedCluster cluster, ITestOutputHelper out
     }
 
     /// <summary>Prints the result, and returns the bad part of the requests through the ingress.</summary>
-    /// <param name="serviceOutage">The time from the first bad call to the Service until the last.</param>
+    /// <param name="serviceOutage">The sum of the Service's outages.</param>
     public double Report(List<Visit> seen, TimeSpan start, out TimeSpan serviceOutage)
     {
         var requests = seen.FindAll(visit => visit.IsThroughIngress);
         var badCount = requests.Count(visit => visit.Failure is not null);
         var badCalls = seen.FindAll(visit => !visit.IsThroughIngress && visit.Failure is not null);
-        serviceOutage = badCalls.Count == 0 ? TimeSpan.Zero : badCalls[^1].At - badCalls[0].At;
+        serviceOutage = Visits.SumOutages(badCalls);
         output.WriteLine($"ingress: {badCount} of {requests.Count} bad; "
-            + $"Service: {badCalls.Count} bad, within {serviceOutage.TotalSeconds:0.0} s");
+            + $"Service: {badCalls.Count} bad, for {serviceOutage.TotalSeconds:0.0} s");
         foreach (var group in seen.Where(visit => visit.Failure is not null)
             .GroupBy(visit => (visit.Host, Path: visit.IsThroughIngress ? "ingress" : "Service", visit.Failure)))
         {

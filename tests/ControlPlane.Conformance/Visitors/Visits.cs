@@ -21,6 +21,9 @@ internal sealed class Visits : IAsyncDisposable
 
     private static readonly TimeSpan LatencyMax = TimeSpan.FromSeconds(1);
 
+    // Successes between two failures that are this close do not end an outage.
+    private static readonly TimeSpan OutageGapMax = TimeSpan.FromSeconds(1);
+
     private static long _lastRow;
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -36,6 +39,19 @@ internal sealed class Visits : IAsyncDisposable
     public Visits(string floatingAddress) => _running = Task.Run(() => VisitAsync(floatingAddress));
 
     public TimeSpan Now => _clock.Elapsed;
+
+    /// <summary>Returns the total duration of the outages that failed requests show.</summary>
+    /// <param name="failed">In the order in which they were sent.</param>
+    public static TimeSpan SumOutages(List<Visit> failed)
+    {
+        var outage = failed.Count == 0 ? TimeSpan.Zero : Interval;
+        foreach (var gap in failed.Zip(failed.Skip(1), (earlier, later) => later.At - earlier.At))
+        {
+            outage += gap <= OutageGapMax ? gap : Interval;
+        }
+
+        return outage;
+    }
 
     /// <summary>Returns the requests that were sent in an interval, once they have ended.</summary>
     public async Task<List<Visit>> BetweenAsync(TimeSpan from, TimeSpan to)

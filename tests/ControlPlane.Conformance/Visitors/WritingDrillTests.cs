@@ -13,8 +13,6 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
     private const double PageSecondsMax = 5, WriteSecondsMax = 35, DrainSecondsMax = 10, ResignSecondsMax = 60;
     private const string CurrentSegment = "pg_walfile_name(pg_current_wal_lsn())";
 
-    // Successes between two failures that are this close do not end an outage.
-    private static readonly TimeSpan OutageGapMax = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaintenanceDuration = TimeSpan.FromSeconds(20);
 
     private readonly VisitedCluster _cluster = app.Cluster;
@@ -320,12 +318,7 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
     private double Report(string subject, List<Visit> seen, TimeSpan start)
     {
         var failed = seen.FindAll(visit => visit.Failure is not null);
-        var outage = failed.Count == 0 ? TimeSpan.Zero : Visits.Interval;
-        foreach (var gap in failed.Zip(failed.Skip(1), (earlier, later) => later.At - earlier.At))
-        {
-            outage += gap <= OutageGapMax ? gap : Visits.Interval;
-        }
-
+        var outage = Visits.SumOutages(failed);
         output.WriteLine($"  {subject}: {failed.Count} of {seen.Count} bad, for {outage.TotalSeconds:0.0} s");
         foreach (var group in failed.GroupBy(visit => visit.Failure, visit => (int)(visit.At - start).TotalSeconds))
         {
