@@ -11,7 +11,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
     private const string Serve = "web: busybox httpd -f -p $PORT";
     private const string Crash = "echo no database; exit 3";
 
-    private readonly MachinePool _pool = new() { NodeGracePeriod = "40s" };
+    private readonly MachinePool _pool = new();
 
     public async ValueTask DisposeAsync()
     {

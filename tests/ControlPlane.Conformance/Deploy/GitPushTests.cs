@@ -5,7 +5,7 @@ namespace ControlPlane.Conformance.Deploy;
 
 public sealed class GitPushTests(ITestOutputHelper output) : IAsyncDisposable
 {
-    private readonly MachinePool _pool = new() { NodeGracePeriod = "40s" };
+    private readonly MachinePool _pool = new();
     private readonly Dictionary<string, string> _environment = new()
     {
         ["GIT_CONFIG_GLOBAL"] = "/dev/null",

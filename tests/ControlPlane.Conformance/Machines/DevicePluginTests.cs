@@ -10,7 +10,7 @@ public sealed class DevicePluginTests(ITestOutputHelper output) : IAsyncDisposab
 {
     private const string Machine = "machine-1";
 
-    private readonly MachinePool _pool = new() { NodeGracePeriod = "40s" };
+    private readonly MachinePool _pool = new();
     private Kubectl _kubectl = null!;
 
     public async ValueTask DisposeAsync()

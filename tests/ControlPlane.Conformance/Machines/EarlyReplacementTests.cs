@@ -14,7 +14,7 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
     [Trait("FeatureOn", "early-replacement")]
     public async Task Pods_are_replaced_within_15_seconds_of_each_cut_link_unless_a_server_reaches_their_node()
     {
-        await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "40s" };
+        await using var pool = new MachinePool { ServerCount = 3 };
         await pool.StartAsync("usual", "usual");
         using var cluster = new JsonCluster(pool.KubeConfig);
         await DeployAsync(cluster, "web", "RollingUpdate");

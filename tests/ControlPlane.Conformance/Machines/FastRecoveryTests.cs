@@ -14,7 +14,7 @@ public sealed class FastRecoveryTests(ITestOutputHelper output)
     [Trait("FeatureOff", "early-replacement")]
     public async Task A_new_cluster_replaces_the_stateless_pod_of_a_dead_host_within_a_minute()
     {
-        await using var pool = new MachinePool { NodeGracePeriod = "40s" };
+        await using var pool = new MachinePool();
         await pool.StartAsync("usual", "usual");
         using var cluster = new JsonCluster(pool.KubeConfig);
         await cluster.CreateAsync(Deployments, """

@@ -26,7 +26,7 @@ public sealed class LogShippingTests
     public async Task A_host_process_does_not_see_the_standard_directories_of_another_agent()
     {
         const string paths = "/var/log/pods /var/log/containers /var/lib/kubelet";
-        await using var pool = new MachinePool { NodeGracePeriod = "40s" };
+        await using var pool = new MachinePool();
         await pool.StartAsync("usual");
         Assert.Equal("3\n", await pool.OnAsync("machine-1", "set -e; mount -t tmpfs own /var/log; mount -t tmpfs own "
             + $"/var/lib; for path in {paths}; do mkdir -p $path/x; done; find {paths} -name x | wc -l"));
@@ -41,7 +41,7 @@ public sealed class LogShippingTests
     public async Task Rsyslog_ships_each_line_once_with_its_labels_across_an_agent_restart_and_a_rotation()
     {
         Assert.SkipWhen(TestImage.FindBinary("rsyslogd") is null, "rsyslog-kubernetes is not installed");
-        await using var pool = new MachinePool { NodeGracePeriod = "40s" };
+        await using var pool = new MachinePool();
         await pool.StartAsync("standard-paths");
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, pool.KubeConfig, pool.Scratch);
         await kubectl.OkAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "Machines/rsyslog.yaml"));

@@ -33,8 +33,8 @@ internal sealed class MachinePool : IAsyncDisposable
 
     public Dictionary<string, string> ServerEnvironment { get; } = [];
 
-    /// <summary>The time without a heartbeat after which a node is unreachable.</summary>
-    public string NodeGracePeriod { get; init; } = "8s";
+    /// <summary>The time without a heartbeat after which a node is unreachable. As in the product.</summary>
+    public string NodeGracePeriod { get; init; } = "40s";
 
     public int ServerCount { get; set; } = 1;
 

@@ -10,7 +10,7 @@ public sealed class ServerLossTests
     [SlowFact]
     public async Task Old_and_new_pods_reach_the_api_without_the_server_that_their_agent_was_given()
     {
-        await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "40s" };
+        await using var pool = new MachinePool { ServerCount = 3 };
         await pool.StartAsync("usual");
         using var cluster = new JsonCluster(pool.KubeConfig);
 

@@ -17,7 +17,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     // unreachable.
     private static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(20);
 
-    private readonly MachinePool _pool = new();
+    private readonly MachinePool _pool = new() { NodeGracePeriod = "8s" };
     private Kubectl _kubectl = null!;
     private string _client = "";
 

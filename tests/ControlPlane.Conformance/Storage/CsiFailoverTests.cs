@@ -14,7 +14,7 @@ public sealed class CsiFailoverTests
         TestDriver.RequireTools();
         var manifest = PostgresPod.Manifest("disks").Replace("runAsGroup: 65534", "runAsGroup: 65534, fsGroup: 65534")
             .Replace("initdb -NU", "initdb -U");
-        await using var pool = new MachinePool();
+        await using var pool = new MachinePool { NodeGracePeriod = "8s" };
         pool.Registry.Add("library/host", HostImage.Build());
         await pool.StartAsync("usual", "usual", "usual");
         using var api = new JsonCluster(pool.KubeConfig);

@@ -13,7 +13,7 @@ public sealed class CsiRuntimeTests
     {
         TestDriver.RequireTools();
         Assert.SkipWhen(TestImage.FindBinary("containerd") is null, "containerd is not installed");
-        await using var pool = new MachinePool { NodeGracePeriod = "40s" };
+        await using var pool = new MachinePool();
         pool.Registry.Add("library/host", HostImage.Build());
         await pool.StartAsync("usual", "containerd");
         using var api = new JsonCluster(pool.KubeConfig);
