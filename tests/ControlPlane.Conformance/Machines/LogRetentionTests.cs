@@ -50,6 +50,7 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
     [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "logs")]
+    [Trait("Runs", "Alone")]
     public async Task A_search_of_a_gigabyte_has_bounded_memory_can_be_canceled_and_delays_no_pod()
     {
         await StartAsync("long-history");
@@ -72,7 +73,9 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
         var busyStart = await TimeAsync(() => RunJobAsync("default", "busy", "true"));
         Assert.DoesNotContain(searches, search => search.HasExited);
         searches.ForEach(search => search.KillHard());
-        await Eventually.BecomesAsync(OpenLogsAsync, count => count == 0);
+
+        // Searches that were not canceled would also end, but later.
+        await Eventually.Within(TimeSpan.FromSeconds(5)).BecomesAsync(OpenLogsAsync, count => count == 0);
         foreach (var search in searches) await search.DisposeAsync();
 
         var growth = await PeakMebibytesAsync() - before;

@@ -1,10 +1,17 @@
+using System.Text.RegularExpressions;
+using ControlPlane.Harness;
+
 namespace ControlPlane.Conformance.Machines;
 
 /// <summary>Two nodes with a public and a private link, and a third host on both that is not in the cluster.</summary>
+[Trait("Runs", "Alone")]
 public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(output)
 {
     private const string Node = "10.0.0.1", Public = "198.51.100.1", Unassigned = "10.244.200.5";
     private const string Doctor = $"{Admin}controlplane doctor";
+
+    // The agent checks every two seconds, and a probe that fails takes some more.
+    private static readonly TimeSpan RepairTimeMax = TimeSpan.FromSeconds(10);
 
     private string _first = "", _second = "";
 
@@ -90,13 +97,17 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
         foreach (var removal in removals)
         {
             await Hosts.OkAsync(1, removal);
-            await UntilAsync(2, InPod(Fetch(_first)), Marker);
+            await UntilRepairedAsync(2, InPod(Fetch(_first)), Marker);
         }
 
         await Hosts.OkAsync(1, "nft flush ruleset");
-        await UntilAsync(1, "nft list ruleset", "tunnel-guard");
+        await UntilRepairedAsync(1, "nft list ruleset", "tunnel-guard");
         await UntilAsync(1, $"{Admin}controlplane get events -A", "NetworkRestored.*the rules for Services");
     }
+
+    private Task<string> UntilRepairedAsync(int host, string script, string pattern) =>
+        Eventually.Within(RepairTimeMax).BecomesAsync(
+            () => Hosts.OkAsync(host, $"set +e\n{script}\ntrue"), printed => Regex.IsMatch(printed, pattern));
 
     private async Task RestartWithoutServerAsync()
     {
@@ -119,7 +130,7 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
         await UntilAsync(1, "nft list ruleset", "tunnel-guard");
         await UntilAsync(2, InPod(Fetch(_first)), Unreachable);
         await Hosts.OkAsync(1, "nft flush ruleset");
-        await UntilAsync(2, InPod(Fetch(_first)), Unreachable);
+        await UntilRepairedAsync(2, InPod(Fetch(_first)), Unreachable);
         await AssertPrivateAsync();
     }
 }

@@ -41,6 +41,17 @@ public sealed partial class TidyTests
     }
 
     [Fact]
+    public void Waits_that_expect_success_have_no_timeout_of_their_own()
+    {
+        // The nemesis bounds the calls that its faults may block.
+        string[] exempt = ["tests/ControlPlane.Nemesis/", "tests/ControlPlane.Tests/Architecture/TidyTests.cs"];
+        var timeouts = Lines(".cs")
+            .Where(line => line.Path.StartsWith("tests/") && !exempt.Any(line.Path.StartsWith))
+            .Where(line => OwnTimeout().IsMatch(line.Text) || KubectlWaitWithoutFlag().IsMatch(line.Text));
+        Assert.Empty(timeouts.Select(line => $"use TestTimeout, or Eventually.Within for a promised time: {line}"));
+    }
+
+    [Fact]
     public void Tests_of_time_and_memory_run_alone()
     {
         // It compares two peaks of the same processes, in .ci/long.
@@ -53,7 +64,9 @@ public sealed partial class TidyTests
 
         Assert.Empty(Unmarked("Conformance",
             @"(?s)(Stopwatch\.|VmHWM|ResidentBytes|ProcessorTime).*Assert\.InRange", """[Trait("Runs", "Alone")]"""));
-        Assert.Empty(Unmarked("Tests", @"GC\.GetTotalMemory\(", "[Collection(nameof(AloneInTheProcess))]"));
+        Assert.Empty(Unmarked("Conformance", @"Eventually\.Within\(", """[Trait("Runs", "Alone")]"""));
+        Assert.Empty(Unmarked("Tests",
+            @"GC\.GetTotalMemory\(|Eventually\.Within\(", "[Collection(nameof(AloneInTheProcess))]"));
     }
 
     [Fact]
@@ -203,6 +216,16 @@ public sealed partial class TidyTests
 
     [GeneratedRegex(@"Task\.Delay|Thread\.Sleep|new PeriodicTimer")]
     private static partial Regex ClockWait();
+
+    // A --timeout of up to 10 s is one that the test expects to expire.
+    [GeneratedRegex(@"--timeout[= "",]+(\d+[mh]|(?!10s)\d{2,}s)|\bTimeout = \d+_000"
+        + @"|(\.WaitAsync|\.CancelAfter|CancellationTokenSource( \w+ = new)?)"
+        + @"\((\d|TimeSpan\.From|(?!TestTimeout)([A-Z][\w.]*)?(Timeout|Deadline)\b)")]
+    private static partial Regex OwnTimeout();
+
+    // In a script, nothing else replaces kubectl's 30 s.
+    [GeneratedRegex(@"^(?!\s*(//|const ))(?!.*TestTimeout\.Flag).*kubectl wait ")]
+    private static partial Regex KubectlWaitWithoutFlag();
 
     [GeneratedRegex(@"(?<![\w.])/(root|work|farm)/\w")]
     private static partial Regex MachinePath();
