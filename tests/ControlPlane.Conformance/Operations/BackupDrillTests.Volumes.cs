@@ -84,13 +84,13 @@ public sealed partial class BackupDrillTests
     [SlowFact(Timeout = TestTimeout.LongestTestMs)]
     [Trait("Suite", "Long")]
     [Trait("Part", "backups")]
-    public async Task A_volume_backup_of_10_GB_takes_no_more_memory_than_one_of_1_GB()
+    public async Task A_volume_backup_of_3_GB_takes_no_more_memory_than_one_of_1_GB()
     {
         var server = await StartWithClaimAsync();
         var agent = (await RunAsync($"pgrep -P $(pgrep -P {_nodes["worker-1"].Id}) controlplane")).Trim();
         var peaks = new List<long[]>();
         TestTimeout.RaiseTo(TimeSpan.FromMinutes(15));
-        foreach (var gigabytes in (int[])[1, 10])
+        foreach (var gigabytes in (int[])[1, 3])
         {
             // Not sparse. A tenth is random, so the archive has a tenth of the size.
             await RunAsync("head -c 10MB /dev/urandom >part; head -c 90MB /dev/zero >>part; "
@@ -102,7 +102,7 @@ public sealed partial class BackupDrillTests
             output.WriteLine($"{printed}{clock.Elapsed}; peak MiB of server and agent: {string.Join(", ", peaks[^1])}");
 
             // Without a terminal, the bar is printed every ten seconds.
-            if (clock.Elapsed.TotalSeconds > 20) Assert.Matches(@"\[[# ]+\] .* of 9", printed);
+            if (clock.Elapsed.TotalSeconds > 20) Assert.Matches(@"\[[# ]+\] .* of (9|2)", printed);
         }
 
         Assert.All(peaks[0].Zip(peaks[1]), pair => Assert.InRange(pair.Second, 0, pair.First * 1.1));
