@@ -23,6 +23,8 @@ public sealed class AppFormatOf04Tests() : AppFormatTests("7fefa6d0", hasShortDr
 
 public sealed class AppFormatOf05Tests() : AppFormatTests("3dc7477c", hasShortDrain: false);
 
+public sealed class AppFormatOf06Tests() : AppFormatTests("c775efbc", hasShortDrain: false);
+
 /// <summary>Compares today's formats with what <c>tests/releases/write-apps</c> has recorded of a release.</summary>
 public abstract class AppFormatTests(string commit, bool hasShortDrain)
 {
