@@ -13,8 +13,8 @@ namespace ControlPlane.ApiServer.Live;
 /// </summary>
 internal sealed class HubArgument<T> where T : class
 {
-    // Keys with this much in common, such as "labels" and "labelSelector", are taken to mean the same.
-    private const int StemLength = 4;
+    // One edit away from "namespace", but no typo: clients pass a resource's entry in discovery as the request.
+    private const string DiscoveryKey = "namespaced";
 
     [JsonExtensionData]
     public Dictionary<string, JsonElement>? Values { get; set; }
@@ -22,16 +22,16 @@ internal sealed class HubArgument<T> where T : class
     private static JsonTypeInfo<T> Metadata => (JsonTypeInfo<T>)HubJson.Default.GetTypeInfo(typeof(T))!;
 
     /// <summary>Returns the request's own spelling of a key, or null for an unrelated key, which is ignored.</summary>
-    /// <exception cref="ApiException">400 if it only resembles one, since ignoring it would drop a filter.</exception>
+    /// <exception cref="ApiException">400 if it is a misspelling, since ignoring it would drop a filter.</exception>
     public static string? Resolve(string key)
     {
         const StringComparison AnyCase = StringComparison.OrdinalIgnoreCase;
         var known = Metadata.Properties.Select(property => property.Name).ToList();
         if (known.Find(name => name.Equals(key, AnyCase)) is { } exact) return exact;
 
-        var hint = Hints.DidYouMean(key, known);
-        var hasKnownStem = key.Length >= StemLength && known.Exists(name => name.Contains(key[..StemLength], AnyCase));
-        if (hint.Length == 0 && !hasKnownStem && key != "ns") return null;
+        // A key that is much longer or shorter, such as "source" or "containerId", is another word.
+        var hint = Hints.DidYouMean(key, known.Where(name => Math.Abs(name.Length - key.Length) <= 1));
+        if (hint.Length == 0 || key.Equals(DiscoveryKey, AnyCase)) return null;
         throw ApiErrors.BadRequest(
             $"unknown field \"{Excerpt.Of(key, 60)}\": the fields are {string.Join(", ", known)}{hint}");
     }

@@ -93,12 +93,19 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
 
     [Theory]
     [InlineData("namepsace", "a", "did you mean \"namespace\"?")]
-    [InlineData("name", "a", "BadRequest: unknown field \"name\": the fields are ")]
-    [InlineData("selector", "a", "BadRequest: unknown field \"selector\"")]
+    [InlineData("labelSelectors", "a", "BadRequest: unknown field \"labelSelectors\": the fields are ")]
     [InlineData("snapshot", "no", "BadRequest: snapshot: \"no\" is invalid; send true or false")]
     [InlineData("resourceVersion", true, "BadRequest: resourceVersion: true is invalid; send a string")]
     [InlineData("Namespace", "a", null)]
     [InlineData("clientId", 7, null)]
+    [InlineData("version", "v1", null)]
+    [InlineData("name", "a", null)]
+    [InlineData("namespaced", true, null)]
+    [InlineData("ns", "a", null)]
+    [InlineData("label", "a", null)]
+    [InlineData("resourceVersionMatch", "Exact", null)]
+    [InlineData("source", "panel", null)]
+    [InlineData("snapshotId", 7, null)]
     public async Task A_misspelled_field_and_a_wrong_type_are_reported(string key, object value, string? message)
     {
         foreach (var isMessagePack in (bool[])[false, true])
