@@ -3,7 +3,7 @@ using ControlPlane.Harness;
 namespace ControlPlane.Conformance.Machines;
 
 /// <summary>
-/// Runs the upgrade page on three hosts of release 0.5. A fourth requests the app <c>shop</c> from each, writes to the
+/// Runs the upgrade page on three hosts of release 0.6. A fourth requests the app <c>shop</c> from each, writes to the
 /// replicated database of the app <c>orders</c>, and records which Jobs of a backlog have run.
 /// </summary>
 public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHosts(output, "docs/operations/upgrade.md")
@@ -16,8 +16,8 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
     [Trait("Part", "hosts")]
     public async Task No_page_row_or_job_is_lost_in_an_upgrade_a_rollback_and_the_switch()
     {
-        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_3dc7477c");
-        Assert.SkipWhen(released is null, "RELEASE_BINARY_3dc7477c is not set; run .ci/long hosts");
+        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_c775efbc");
+        Assert.SkipWhen(released is null, "RELEASE_BINARY_c775efbc is not set; run .ci/long hosts");
         AddOrdersImages();
         await StartAsync(serverCount: 3, released);
         await UntilProxiesRunAsync(released);
@@ -36,7 +36,7 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
 
         await UpgradeAsync(steps);
         await RunAsync(steps[3]);
-        await UntilAsync(1, $"{Admin}controlplane member list", "version floor 7");
+        await UntilAsync(1, $"{Admin}controlplane member list", "version floor 8");
         await RunAsync($"{Deploy} shop\n{DeployOrders}");
         await RunAsync(
             $"kubectl wait --for condition=Ready databaseservers shop-postgres orders-postgres {TestTimeout.Flag}");

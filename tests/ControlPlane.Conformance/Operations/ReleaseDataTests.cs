@@ -66,6 +66,12 @@ public sealed class ReleaseDataTests
             await Eventually.BecomesAsync(async () => (await client.GetAsync(running.Key, Token)).ToDocument(),
                 pod => pod["status"]!["containerStatuses"]![0] is var status
                     && status.Number("restartCount") == 1 && status.Object("state", "running") is not null);
+
+            // Releases before 0.6 keep no results.
+            if (objects.Exists(item => item is { Name: "trained", Resource.Kind.Kind: "Job" }))
+            {
+                await RequireResultsAsync(scratch);
+            }
         }
         finally
         {
@@ -128,6 +134,18 @@ public sealed class ReleaseDataTests
         }
 
         return objects;
+    }
+
+    /// <summary>Fetches the results that <c>tests/releases/write-results</c> has left on the node.</summary>
+    private static async Task RequireResultsAsync(Scratch scratch)
+    {
+        var fetched = await RunAsync(scratch, "job", "fetch", "-n", "release", "trained", "fetched");
+        Assert.True(fetched.ExitCode == 0, fetched.ToString());
+        foreach (var index in (int[])[0, 1])
+        {
+            var model = await File.ReadAllTextAsync(scratch[$"fetched/{index}/model/last"], Token);
+            Assert.Equal($"weights of task {index}\n", model);
+        }
     }
 
     /// <summary>Replaces an object with itself, which must neither fail nor count as a change of its spec.</summary>
