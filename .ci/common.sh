@@ -4,6 +4,22 @@ export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_SKIP_FIRST_TIME_EXPE
 # Where .ci/install puts the programs that are not Debian's. Several checkouts can share one directory.
 tools=$(realpath -m "${CONTROLPLANE_TEST_TOOLS:-artifacts/tools}")
 
+usage() { echo "error: $*" >&2; exit 2; }
+
+commit_of() { # REV
+  git rev-parse --quiet --verify --end-of-options "$1^{commit}" ||
+    usage "--changed: \"$1\" is not a commit; name one, such as main"
+}
+
+# Prints the files that differ from the commit, including untracked ones, and both names of a renamed one.
+changed_files() { # COMMIT PATH...
+  git diff --name-only --no-renames "$1" -- "${@:2}"
+  git ls-files --others --exclude-standard -- "${@:2}"
+}
+
+# Prints a new seed. It fits a 32-bit integer, and is beyond those that .ci/run uses.
+new_seed() { shuf -i 1000000-999999999 -n 1; }
+
 install_tools() { .ci/install "$tools"; }
 
 use_tools() {
@@ -21,7 +37,7 @@ native_inputs_hash() {
 }
 
 # Sets CONTROLPLANE_TEST_BINARY unless it is set. The binary is published again only if one of its inputs has changed.
-use_native() {
+use_native() { # [WRAPPER OF THE COMPILER...]
   [ -z "${CONTROLPLANE_TEST_BINARY:-}" ] || return 0
   local directory=$PWD/artifacts/native hash
   hash=$(native_inputs_hash)
@@ -29,7 +45,7 @@ use_native() {
     echo "the native binary is up to date"
   else
     rm -rf "$directory"
-    .ci/publish-native "$directory" || return
+    "$@" .ci/publish-native "$directory" || return
     .ci/notices src/ControlPlane/obj/project.assets.json >/dev/null || return
     # Publishing has restored the projects for one runtime.
     dotnet restore -v quiet || return

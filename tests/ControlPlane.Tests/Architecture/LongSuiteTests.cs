@@ -56,14 +56,16 @@ public sealed class LongSuiteTests
         // Opening a FIFO blocks until its other end is opened.
         var result = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, null, ["-ec", """
             mkdir -p .ci/long.d bin; cp "$0"/{long,common.sh} .ci; mkfifo fifo; echo : | tee bin/dotnet >.ci/install
-            echo 'cat fifo' >.ci/long.d/a; echo 'echo hello >fifo; exit 255' >.ci/long.d/b; echo : >.ci/long.d/c
+            echo 'cat fifo' >.ci/long.d/a; echo 'echo hello >fifo; exit 255' >.ci/long.d/b
+            echo 'echo seed $PROPERTY_SEED' >.ci/long.d/c
             chmod +x .ci/long.d/* .ci/install bin/dotnet
-            export PATH=$PWD/bin:$PATH CONTROLPLANE_TEST_BINARY=unused
+            export PATH=$PWD/bin:$PATH CONTROLPLANE_TEST_BINARY=unused PROPERTY_SEED=7
             .ci/long --jobs 0 || .ci/long --jobs 2
             """, Path.Combine(Repository.Root, ".ci")]);
         Assert.Contains("--jobs: \"0\" is not a number from 1 to 99", result.Error);
         Assert.Contains("a: hello", result.Output);
-        Assert.Contains("artifacts/long/b.log; to repeat it: .ci/long b", result.Output);
+        Assert.Contains("c: seed 7", result.Output);
+        Assert.Contains("artifacts/long/b.log; to repeat it: PROPERTY_SEED=7 .ci/long b", result.Output);
         Assert.Equal("hello\n", File.ReadAllText(scratch["artifacts/long/a.log"]));
         Assert.Contains("2 passed, 1 failed: b", result.Output);
         Assert.Equal(1, result.ExitCode);

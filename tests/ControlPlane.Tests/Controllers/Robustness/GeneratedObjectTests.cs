@@ -28,7 +28,7 @@ namespace ControlPlane.Tests.Controllers.Robustness;
 
 /// <summary>Stores objects of every kind, with each field of the schema absent, empty and present, under the running
 /// controllers, the scheduler and a simulated agent. Any exception fails the test.</summary>
-/// <remarks><c>CONTROLPLANE_TEST_SEED</c> selects another seed.</remarks>
+/// <remarks><c>PROPERTY_SEED</c> selects another seed.</remarks>
 public sealed class GeneratedObjectTests : IAsyncDisposable
 {
     private const int RepairsMax = 8;
@@ -111,7 +111,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
 
     private async Task RunAsync(string kind, int fieldsMax, Func<SchemaField[], bool>? includes = null)
     {
-        var seed = int.TryParse(Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_SEED"), out var set) ? set : 1;
+        var seed = (int)PropertyTest.Seed;
         var random = new Random(seed);
         var resource = KindTable.Served.All.Single(one => $"{one.Kind.ApiVersion} {one.Kind.Kind}" == kind);
         var generator = new VariantGenerator(SchemaCatalog.BuiltIn.Of(resource), random);
