@@ -128,7 +128,7 @@ internal static class RolloutSteps
         }
 
         // Members switch to new passwords only once the primary has stored them.
-        if (!world.HasStandbySets || world.Primary is not null) DatabaseCredentials.Use(set, world.Credentials!);
+        if (!world.HasStandbySets || world.Primary is not null) UseCredentials(world, set);
         return JsonNode.DeepEquals(stored.At("spec", "template"), template) ? null : set;
     }
 
@@ -152,7 +152,15 @@ internal static class RolloutSteps
     {
         DatabaseTemplate.ContainerOf(set, world.Database.Engine)["terminationMessagePolicy"] = "FallbackToLogsOnError";
         var setsPasswords = world.SharedHistory is null || world.SetOf(DatabaseMembers.First) is null;
-        return setsPasswords ? DatabaseCredentials.Use(set, world.Credentials!) : set;
+        return setsPasswords ? UseCredentials(world, set) : set;
+    }
+
+    // New passwords restart the pod anyway, and PostgreSQL's scripts before revision 5 can log them.
+    private static JsonObject UseCredentials(DatabaseWorld world, JsonObject set)
+    {
+        var isNew = !DatabaseCredentials.IsUsedBy(set, world.Credentials!);
+        if (isNew) DatabaseTemplate.Update(set, world.Database.Engine);
+        return DatabaseCredentials.Use(set, world.Credentials!);
     }
 
     private static string LabelOf(JsonObject set) => $"statefulset/{set.Text("metadata", "name")}";

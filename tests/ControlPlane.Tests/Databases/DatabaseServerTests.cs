@@ -277,6 +277,25 @@ public sealed class DatabaseServerTests
         Assert.Contains(message, error.Message);
     }
 
+    [Theory]
+    [InlineData("replicas: 1")]
+    [InlineData("replicas: 3")]
+    public async Task Outdated_scripts_stay_until_a_rotation_would_give_them_a_new_password(string fields)
+    {
+        var rig = await DatabaseRig.StartAsync(fields);
+        var outdated = $"spec: {{template: {{metadata: {{annotations: {{{DatabaseAnnotations.Scripts}: '4'}}}}}}}}";
+        foreach (var set in rig.Api.All(StatefulSet.Resource))
+        {
+            rig.Api.Patch(new(StatefulSet.Resource, "ns", set.Name), TestPipeline.Parse(outdated));
+        }
+
+        await rig.SettleAsync();
+        Assert.All(rig.Postgres.All(StatefulSet.Resource), set => Assert.True(DatabaseTemplate.IsOutdated(set)));
+        await RequestAsync(rig, fields, "Rotate");
+        Assert.All(rig.Postgres.All(StatefulSet.Resource), set => Assert.False(DatabaseTemplate.IsOutdated(set)));
+        rig.AssertWritable();
+    }
+
     private static Task RequestAsync(DatabaseRig rig, string fields, string action) =>
         ChangeAsync(rig, $"{fields}, request: {{token: {rig.Status.RequestToken}, action: {action}}}");
 

@@ -10,6 +10,16 @@ offline() {
     -c default_transaction_read_only=off -c statement_timeout=0 -c search_path=pg_catalog \
     ${archiving:+"$archiving"} "$@"
 }
+# Gives the role $1 the password $2. Many settings and libraries record statements, so this session loads no library,
+# and its log is not shown. It must follow another session, because crash recovery can need the libraries.
+set_password() {
+  log=`printf '%s\n' "alter role $1 password '$2'" | offline -c shared_preload_libraries= \
+    -c session_preload_libraries= -c local_preload_libraries= -c log_destination=stderr -c log_line_prefix= \
+    -c lc_messages=C postgres 2>&1` && return
+  printf '%s\n' "$log" | grep -E '^(FATAL|PANIC): ' | grep -vF -e "$2" || true
+  echo "cannot set the password of $1"
+  exit 1
+}
 # The settings are outside the volume, so no backup has them. ALTER SYSTEM and Patroni's parameters override them.
 include_parameters() {
   line="include_if_exists '/tmp/parameters.conf'"
@@ -40,10 +50,11 @@ forget_members() {
 # At each start, because a restored volume may be from another environment or an older release.
 set_up_roles() {
   # Release 0.4 made app the bootstrap superuser, which has the OID 10 and must stay one.
-  existing=`printf '%s\n' "alter role app password '$PGPASSWORD'" \
+  existing=`printf '%s\n' \
     "do 'begin if to_regrole(''$ADMIN_USER'') is null then create role $ADMIN_USER superuser login; end if; end'" \
     "do 'begin if ''app''::regrole::oid <> 10 then alter role app ${APP_ROLE:-superuser}; end if; end'" \
     'select datname from pg_database' | offline postgres`
+  set_password app "$PGPASSWORD"
   for name in app $EXTRA_DATABASES; do
     case $existing in *"\"$name\""*) ;; *) echo "create database $name owner app" | offline postgres >/dev/null; esac
     [ -n "$EXTENSIONS" ] || continue

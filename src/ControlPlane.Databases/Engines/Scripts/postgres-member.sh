@@ -20,11 +20,12 @@ seed() {
   fi
   printf '%s\n' \
     "do 'begin if to_regrole(''controlplane_member'') is null then create role controlplane_member; end if; end'" \
-    "alter role controlplane_member login replication password '$MEMBER_PASSWORD'" \
+    'alter role controlplane_member login replication' \
     'grant execute on function pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean) to controlplane_member' \
     'grant execute on function pg_read_binary_file(text) to controlplane_member' \
     'grant execute on function pg_read_binary_file(text, bigint, bigint, boolean) to controlplane_member' |
     offline postgres >/dev/null
+  set_password controlplane_member "$MEMBER_PASSWORD"
 }
 if [ "`cat history-id 2>/dev/null`" != "$HISTORY_ID" ]; then
   if [ "$POD_NAME" != "$SCOPE-0" ]; then

@@ -31,6 +31,7 @@ for one in $EXTENSIONS; do
   create_extension "$one" | sql -d "app_import_$1"
 done
 # As with a trusted extension, app owns the extension but not its functions. No command sets these two owners.
+# A dump can have passwords, as in a user mapping, so nothing records its statements until postgres-adjust.sh.
 sql -d "app_import_$1" <<END
 update pg_extension set extowner = 'app'::regrole;
 update pg_publication set pubowner = 'app'::regrole;
@@ -38,6 +39,8 @@ select format('grant %s on %s to app', case relkind when 'S' then 'all' else 'se
   oid::regclass) from pg_class where oid in (select unnest(extconfig) from pg_extension) \gexec
 select format('grant usage on foreign data wrapper %I to app', fdwname) from pg_foreign_data_wrapper \gexec
 select format('grant usage on schema %I to app', nspname) from pg_namespace where oid >= 16384 \gexec
+alter role app in database app_import_$1 set log_min_messages = fatal;
+alter role app in database app_import_$1 set pg_stat_statements.track = none;
 alter schema public owner to app;
 alter database app_import_$1 owner to app;
 alter database app_import_$1 connection limit -1;
