@@ -73,7 +73,7 @@ internal sealed record DatabaseEngine
     public IReadOnlyList<(string Name, string Value)> Environment { get; init; } = [];
 
     public string Start => this == Postgres
-        ? $"{DatabaseScripts.Read("lock")}\n{Script("recovery", "data", "start")}"
+        ? $"{DatabaseScripts.Read("lock")}\n{Script("recovery", "private", "data", "start")}"
         : $"{DatabaseScripts.Read("lock")}\n{Script("start")}";
 
     public string? PreStop => DatabaseScripts.Find($"{Name}-pre-stop");
@@ -93,6 +93,7 @@ internal sealed record DatabaseEngine
         var script = string.Join('\n', steps.Select(Read));
         if (this != Postgres) return script;
         if (script.Contains("check_collations")) script = $"{Read("collations")}\n{script}";
+        if (script.Contains("_extensions ")) script = $"{Read("extensions")}\n{script}";
         return $"{Read("session")}\n{script}";
 
         string Read(string step) => DatabaseScripts.Read($"{Name}-{step}");

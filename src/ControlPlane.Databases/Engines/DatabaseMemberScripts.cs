@@ -3,7 +3,7 @@ namespace ControlPlane.Databases.Engines;
 /// <summary>The scripts that run and change PostgreSQL's members, each with the functions that it calls.</summary>
 internal static class DatabaseMemberScripts
 {
-    public static string Start => Locked("recovery", "data", "patroni", "member");
+    public static string Start => Locked("recovery", "private", "data", "patroni", "member");
 
     public static string Probe => Join("member-probe");
 

@@ -43,7 +43,22 @@ internal static class DatabaseImages
             "/usr/share/zoneinfo/UTC", CodePointLocale, $"{home}/lib/amcheck.so");
         var binaries = TestImage.Binaries([.. programs.Select(name => $"{home}/bin/{name}")]);
         var locale = LocaleLayer("en_US.utf8", english);
-        return (int.Parse(Path.GetFileName(home)), TestImage.Of([], [.. shell, binaries, files, locale]));
+        var version = int.Parse(Path.GetFileName(home));
+        return (version, TestImage.Of([], [.. shell, binaries, files, locale, TasksLayer(version)]));
+    }
+
+    /// <summary>Returns the extension <c>tasks</c>. Like pg_cron, it has user data in its own schema.</summary>
+    public static byte[] TasksLayer(int version)
+    {
+        const string Script = """
+            create schema tasks;
+            create table tasks.task (name text);
+            select pg_extension_config_dump('tasks.task', '');
+            select lower('Unqualified'::varchar);
+            """;
+        var stem = $"usr/share/postgresql/{version}/extension/tasks";
+        return TestImage.Layer(
+            TestImage.Text($"{stem}.control", "default_version = '1'\n"), TestImage.Text($"{stem}--1.sql", Script));
     }
 
     /// <summary>Returns a layer that has the compiled locale of a directory under a name.</summary>

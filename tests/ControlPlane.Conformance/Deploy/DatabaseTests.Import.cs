@@ -79,7 +79,10 @@ public sealed partial class DatabaseTests
         Assert.Contains("ready to accept connections", await RunAsync("controlplane app logs postgres"));
         await CheckIndexesAsync();
         await NoSuperuserRunsTheAppsCodeAsync();
+        await SqlAsync($"alter database app reset search_path; {Traps}");
         await ChangeTheSortOrderAsync(postgres);
+        await SqlAsync("insert into tasks.task values ($$nightly$$)");
+        await AnExportHasTheRowsOfAnExtensionOf06Async();
     }
 
     [SlowFact]

@@ -173,7 +173,10 @@ public sealed partial class DatabaseTests
         const string Order = "select name from names where name in ($$B1$$, $$a32$$) order by name || $$$$ limit 1";
         Assert.Equal("B1", await SqlAsync(Order));
         DatabaseImages.AddTo(_pool.Registry, await CompileEnglishAsync(), "-other");
-        await DeployAsync($"postgres: {{version: {postgres}, image: 'postgres:{postgres}-other'}}");
+
+        // The restart also adds an extension to the existing data.
+        var image = $"postgres:{postgres}-other";
+        await DeployAsync($"postgres: {{version: {postgres}, image: '{image}', extensions: [tasks]}}");
         Assert.Equal("a32", await SqlAsync(Order));
         await CheckIndexesAsync();
 

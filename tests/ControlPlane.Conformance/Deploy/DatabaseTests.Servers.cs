@@ -14,13 +14,16 @@ public sealed partial class DatabaseTests
     {
         var (postgres, _) = await StartAsync(machineCount: 1);
         await SetUpBackupsAsync();
-        await ApplyOrdersAsync(postgres, $"postgres:{postgres}", "memory: 400Mi, parameters: {max_connections: '40'}");
+        await ApplyOrdersAsync(postgres, $"postgres:{postgres}", "memory: 400Mi, extensions: [pg_stat_statements], "
+            + $"parameters: {{max_connections: '40',{RecordEverything.Replace(", ", ",")}}}");
         await PrintsAsync("sleep 1; kubectl get databaseservers", $@"Ready +{postgres} +orders-postgres-0 +1/1 +\d");
         Assert.Equal("100MB\n40", await SqlAsync("show shared_buffers; show max_connections", "-a orders"));
 
         await DeployAsync("postgres: {server: orders-postgres}");
         var leaked = await RunAsync("controlplane app config get DATABASE_URL");
+        await NothingHasRecordedThePasswordAsync("-a orders", "pod/orders-postgres-0");
         await RunAsync("controlplane app db rotate postgres -a orders");
+        await NothingHasRecordedThePasswordAsync("-a orders", "pod/orders-postgres-0");
         var url = await RunAsync("controlplane app config get DATABASE_URL");
         Assert.Contains("orders-postgres stays",
             await RunAsync("controlplane app destroy -a orders --confirm orders", 1));
@@ -138,7 +141,7 @@ public sealed partial class DatabaseTests
             kubectl create -n staging -f ../role.yaml
             kubectl create -n staging rolebinding deploy --role deploy --user rita
             """, isAdmin: true);
-        WriteApp($"postgres: {{version: {postgres}, extra: [cache], extensions: [pg_stat_statements, citext]}}");
+        WriteApp($"postgres: {{version: {postgres}, extra: [cache], extensions: [pg_stat_statements, citext, tasks]}}");
         await RunAsync(
             "export KUBECONFIG=../rita.kubeconfig; controlplane deploy; controlplane app db restart postgres");
         Assert.StartsWith("No resources", await RunAsync("kubectl get databaseservers"));
@@ -164,8 +167,15 @@ public sealed partial class DatabaseTests
             """);
         const string Upgrade = "controlplane app db upgrade postgres 17 --image";
         Assert.Contains("the image has", await RunAsync($"{Upgrade} postgres:{postgres}", 1));
+
+        // No dump has a table that belongs to an extension.
+        await SqlAsync($"{Traps}; insert into tasks.task values ($$nightly$$); create table lost as select 1");
+        await RunAsync($"{Admin} -c 'alter extension citext add table public.lost' -c '{LowOid}'");
+        Assert.Contains("public.lost of the database app has 1 rows", await RunAsync($"{Upgrade} patroni:17", 1));
+        await RunAsync($"{Admin} -c 'alter extension citext drop table public.lost'");
         await SqlAsync("insert into t values (2)");
         var printed = await RunAsync($"{Upgrade} patroni:17");
+        Assert.Equal("nightly\n1", await SqlAsync("table tasks.task; table lost"));
         Assert.StartsWith("1,2\n7MB\n17", await SqlAsync($"{Numbers}; show work_mem; show server_version"));
         Assert.Equal("1\nt",
             await SqlAsync("select n from t where who = $$ann$$; select count(*) > 0 from pg_stat_statements"));

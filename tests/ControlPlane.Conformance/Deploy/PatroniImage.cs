@@ -9,7 +9,8 @@ internal static class PatroniImage
     public static void AddTo(FakeRegistry registry) => registry.Add("library/patroni:17", Build());
 
     /// <summary>Returns an image that has Patroni, and so Python and psycopg2.</summary>
-    public static TestImage Build() => TestImage.Of([], [Read("postgres.tar"), Read("patroni.tar")]);
+    public static TestImage Build() =>
+        TestImage.Of([], [Read("postgres.tar"), Read("patroni.tar"), DatabaseImages.TasksLayer(17)]);
 
     /// <summary>Adds <c>postgres:17</c>, which lacks Patroni, and the repository in which its apt finds it.</summary>
     /// <param name="address">The host and port at which pods reach the registry.</param>

@@ -57,8 +57,23 @@ set_up_roles() {
   set_password app "$PGPASSWORD"
   for name in app $EXTRA_DATABASES; do
     case $existing in *"\"$name\""*) ;; *) echo "create database $name owner app" | offline postgres >/dev/null; esac
-    [ -n "$EXTENSIONS" ] || continue
-    for one in $EXTENSIONS; do create_extension "$one"; done | offline "$name" >/dev/null
+  done
+}
+
+# Not in single-user mode, for which no extension's script is written. The app can close its database to the superuser,
+# so only a missing extension stops the start.
+set_up_extensions() {
+  [ -n "$EXTENSIONS" ] || return 0
+  start_privately -c autovacuum=off ${archiving:+"$archiving"}
+  failed=''
+  for name in app $EXTRA_DATABASES; do create_extensions "$name" "$EXTENSIONS" || failed="$failed $name"; done
+  stop_server
+  for name in $failed; do
+    existing=`echo 'select extname from pg_extension' | offline "$name"`
+    for one in $EXTENSIONS; do
+      case $existing in *"\"$one\""*) ;; *) echo "cannot create the extension $one in $name"; exit 1; esac
+    done
+    echo "warning: app may lack access to the extensions in $name; correct the error above, and restart"
   done
 }
 
@@ -72,7 +87,10 @@ rebuild_stale_indexes() {
     echo "warning: the indexes of $name may have another image's sort order; correct the error above, and run REINDEX"
   done
 }
-prepare_data() { create_data; include_parameters; forget_members; recover; set_up_roles; rebuild_stale_indexes; }
+prepare_data() {
+  create_data; include_parameters; forget_members; recover
+  set_up_roles; set_up_extensions; rebuild_stale_indexes
+}
 
 # Without FORCE, a database that is in use stays.
 tidy() {

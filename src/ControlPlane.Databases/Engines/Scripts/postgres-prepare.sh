@@ -25,19 +25,18 @@ if [ -z "$2" ] || ! echo "$create $libc" | sql -v collate="$2" -v ctype="$3" 2>/
   [ -z "$2" ] || echo "warning: dropped the locale $2, which the image lacks; text now sorts by code point" >&2
   sql -c "$create $code_points"
 fi
-sql -d "app_import_$1"
+extension_sql "app_import_$1"
+declared=''
 for one in $EXTENSIONS; do
-  case " $4 " in *" $one "*) continue; esac
-  create_extension "$one" | sql -d "app_import_$1"
+  case " $4 " in *" $one "*) ;; *) declared="$declared $one"; esac
 done
+create_extensions "app_import_$1" "$declared"
+grant_extensions "app_import_$1" '*'
 # As with a trusted extension, app owns the extension but not its functions. No command sets these two owners.
 # A dump can have passwords, as in a user mapping, so nothing records its statements until postgres-adjust.sh.
 sql -d "app_import_$1" <<END
 update pg_extension set extowner = 'app'::regrole;
 update pg_publication set pubowner = 'app'::regrole;
-select format('grant %s on %s to app', case relkind when 'S' then 'all' else 'select, insert, update, delete' end,
-  oid::regclass) from pg_class where oid in (select unnest(extconfig) from pg_extension) \gexec
-select format('grant usage on foreign data wrapper %I to app', fdwname) from pg_foreign_data_wrapper \gexec
 select format('grant usage on schema %I to app', nspname) from pg_namespace where oid >= 16384 \gexec
 alter role app in database app_import_$1 set log_min_messages = fatal;
 alter role app in database app_import_$1 set pg_stat_statements.track = none;

@@ -15,10 +15,11 @@ for id in $ids; do
   sql -c "select datname from pg_database where oid = $id" >"$dump.name"
   PGDATABASE=`cat "$dump.name"`
   export PGDATABASE
+  renumber_extensions postgresql://
   pg_dump -U "$ADMIN_USER" -Fc -Z 1 --create --quote-all-identifiers -f "$dump.dump"
-  # Those of the first start were created in single-user mode, with OIDs that pg_dump takes for built-in.
-  sql -d postgresql:// >"$dump.extensions" -c "select format('create extension if not exists %I schema %s cascade;',
-    extname, extnamespace::regnamespace) from pg_extension where oid < 16384 order by oid"
+  sql -d postgresql:// >"$dump.counts" <<'END'
+# include: count-rows.sql
+END
   # No dump has the owners of extensions.
   sql -d postgresql:// >"$dump.owners" -c "select format('update pg_extension set extowner = %L::regrole
     where extname = %L;', extowner::regrole, extname) from pg_extension where extowner <> 10"

@@ -36,10 +36,10 @@ load_entries() (
 load_database() {
   pg_restore --list -f /tmp/all "$1"
   schema='^[0-9]*; [0-9]* [0-9]* SCHEMA '
-  sed -n "/$schema/p" /tmp/all >/tmp/entries
-  load_entries "$1" "$ADMIN_USER"
-  sql -d postgresql:// -f "${1%.dump}.extensions"
-  sed "/^;/d; /$schema/d" /tmp/all >/tmp/rest
+  extension='^[0-9]*; [0-9]* [0-9]* EXTENSION '
+  sed -n "/$schema/p; /$extension/p" /tmp/all >/tmp/entries
+  for_extensions load_entries "$1" "$ADMIN_USER"
+  sed "/^;/d; /$schema/d; /$extension/d" /tmp/all >/tmp/rest
   role=$ADMIN_USER
   : >/tmp/entries
   while IFS= read -r entry; do
@@ -69,6 +69,9 @@ for dump in upgrade/*.dump; do
   create_database "$dump"
   load_database "$dump"
   sql -d postgresql:// -f "${dump%.dump}.owners" -c analyze
+  sql -d postgresql:// -f "${dump%.dump}.counts" -f - <<'END'
+# include: compare-rows.sql
+END
 done
 sql -c "update pg_authid set rolcanlogin = false where oid = any('$groups')"
 check_collations
