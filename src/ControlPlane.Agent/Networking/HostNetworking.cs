@@ -48,6 +48,7 @@ internal sealed class HostNetworking(
     private readonly NetworkCache _cache = new(data);
     private volatile ClusterRanges _cluster = new NetworkCache(data).Ranges;
     private ImmutableArray<DnatRule> _loadBalancers = [.. new NetworkCache(data).LoadBalancers];
+    private NetworkGuards _guards = new NetworkCache(data).Guards;
     private IPAddress? _floatingAddress;
     private DnatRule? _floatingApi;
     private bool _isRestored;
@@ -114,6 +115,7 @@ internal sealed class HostNetworking(
     /// <summary>Adopts the tunnel of an earlier agent, which needs its guard even if no pod is left.</summary>
     public void Start()
     {
+        SetGuards(_guards);
         ApplyClusterPods();
         if (!NodeTunnel.Exists || _cache.Nodes is not { } nodes || _networks.UnsupportedReason is not null) return;
 
@@ -228,6 +230,17 @@ internal sealed class HostNetworking(
             _cache.Save(cluster);
             _cluster = cluster;
             ApplyClusterPods();
+        }
+    }
+
+    /// <summary>Applies the restrictions that the cluster's switches select, as read from the API.</summary>
+    /// <exception cref="NetlinkException">The update failed. A repeated call tries again.</exception>
+    public void SetGuards(NetworkGuards guards)
+    {
+        lock (_starting)
+        {
+            if (guards != _guards) _cache.Guards = _guards = guards;
+            _rules.SetGuards(guards);
         }
     }
 
@@ -386,6 +399,7 @@ internal sealed class HostNetworking(
         {
             if (_isRestored) return;
             _isRestored = true;
+            _rules.SetGuards(_guards);
             ApplyClusterPods();
             try
             {

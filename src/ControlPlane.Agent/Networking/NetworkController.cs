@@ -57,11 +57,28 @@ internal sealed class NetworkController(
 
     public void OnNodeChanged(Node node) => _node = node;
 
-    /// <summary>Reads the cluster's address ranges, which new pods need, and then starts the sync loops.</summary>
+    /// <summary>Reads the address ranges and switches, which new pods need, and then starts the sync loops.</summary>
     public async Task ServeAsync(CancellationToken stopping)
     {
-        await ReadRangesAsync(stopping);
+        await Task.WhenAll(ReadRangesAsync(stopping), ReadGuardsAsync(stopping));
         StartLoops();
+    }
+
+    // The watches start only with the first pod, which would otherwise run unguarded for a moment.
+    private async Task ReadGuardsAsync(CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(RangesTimeout, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        try
+        {
+            var settings = await ReadSettingsAsync(linked.Token);
+            if (settings.Exists) network.SetGuards(NetworkGuards.Of(settings));
+        }
+        catch (Exception failure) when (failure is ApiException or HttpRequestException or IOException
+            or OperationCanceledException)
+        {
+            // The cached switches apply until a watch has synced.
+        }
     }
 
     /// <returns>False if the request failed, in which case the last known ranges stay in effect.</returns>
@@ -129,7 +146,12 @@ internal sealed class NetworkController(
         Task Apply()
         {
             var settings = switches.Settings();
-            if (settings.Exists || (switches.HasSynced && _settings.Exists)) network.Budgets.Apply(settings);
+            if (settings.Exists || (switches.HasSynced && _settings.Exists))
+            {
+                network.Budgets.Apply(settings);
+                network.SetGuards(NetworkGuards.Of(settings));
+            }
+
             _settings = settings;
             warnings.Report(network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),
                 (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
@@ -150,6 +172,9 @@ internal sealed class NetworkController(
 
         _foreignRanges = foreign;
         var settings = switches.HasSynced ? switches.Settings() : await ReadSettingsAsync(cancellationToken);
+
+        // A node without pods has no watch of Services, but still forwards packets.
+        if (settings.Exists) network.SetGuards(NetworkGuards.Of(settings));
 
         // Deleting the ConfigMap does not end the encryption.
         network.SetNodes(nodes, settings.Exists ? settings.EncryptsPodTraffic : null);

@@ -77,9 +77,11 @@ internal static class DoctorCommand
             var credentials = survey.HasLeader ? await CredentialCheck.RunAsync(cluster.Client, cancellationToken) : [];
             var ingresses = survey.HasLeader
                 ? await IngressCheck.RunAsync(cluster.Client, TimeProvider.System, cancellationToken) : [];
+            var exposures = survey.HasLeader ? await ExposureCheck.RunAsync(cluster.Client, cancellationToken) : [];
             return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
                 + $" (servers: {survey.Members.Count}, nodes: {survey.Nodes.Count})",
-                ClusterChecks, [.. SurveyRules.FindingsOf(survey), .. replicas, .. credentials, .. ingresses]);
+                ClusterChecks,
+                [.. SurveyRules.FindingsOf(survey), .. replicas, .. credentials, .. ingresses, .. exposures]);
 
             int Report(string subject, DoctorCheck[] checks, List<Finding> findings)
             {

@@ -7,6 +7,7 @@ using System.Text;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.Proxies;
+using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Api.Kinds.Nodes;
 using Microsoft.Extensions.Logging;
@@ -21,7 +22,7 @@ namespace ControlPlane.Agent.Networking.Firewall;
 internal sealed class NftablesRules(string data, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     private const string ByAddress = "addresses", ByPort = "ports", HairpinSet = "themselves";
-    private const string Rejecting = "no-endpoints";
+    private const string Rejecting = "no-endpoints", Masquerading = "as-node";
     private const string TablePrefix = "controlplane-";
 
     private static readonly IPNetwork Loopback = new(IPAddress.Parse("127.0.0.0"), 8);
@@ -47,6 +48,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
     private TunnelGuard? _guard;
     private UplinkGuard? _uplinks;
     private TableCanary? _canary;
+    private NetworkGuards _guards;
 
     /// <summary>A description of the limitations of the userspace fallback, or null if nftables works.</summary>
     public string? Warning => _proxies is null ? null : ("This kernel has no nf_tables. Pods cannot reach addresses "
@@ -149,6 +151,26 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         {
             _clusterPodCidrs = ranges;
             if (!_isClosed && _applied is not null && _written is { } range) Write(range);
+        }
+    }
+
+    /// <summary>Sets the optional restrictions. An adopted table gets them when it is first written.</summary>
+    /// <exception cref="NetlinkException">The update failed. A repeated call tries again.</exception>
+    public void SetGuards(NetworkGuards guards)
+    {
+        lock (_lock)
+        {
+            var before = _guards;
+            _guards = guards;
+            try
+            {
+                if (guards != before && !_isClosed && _applied is not null && _written is { } range) Write(range);
+            }
+            catch (NetlinkException)
+            {
+                _guards = before;
+                throw;
+            }
         }
     }
 
@@ -302,12 +324,38 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
 
         uplinks.AddDrops(batch, range, _guard?.Ranges, _clusterPodCidrs);
         AddHostGuard(batch, range);
+        AddMasqueradingChain(batch);
         AddMasquerading(batch, range);
         _guard?.AddTo(batch, range, _clusterPodCidrs);
         var canary = batch.AddCanary();
         batch.Commit();
         _canary = canary;
         _uplinks = uplinks;
+    }
+
+    // NFS and other services trust a node's ports below 1024, which any process in a pod can bind. The host keeps
+    // such ports, because it may mount an export through a Service.
+    private void AddMasqueradingChain(NftablesBatch batch)
+    {
+        batch.AddChain(Masquerading);
+        if (_guards.RemapsPrivilegedPorts)
+        {
+            batch.AddRule(Masquerading, rule =>
+            {
+                rule.RequireLocalAddress(isSource: true);
+                rule.Masquerade();
+            });
+            foreach (var protocol in (ReadOnlySpan<byte>)[DnatRule.Tcp, DnatRule.Udp, DnatRule.Sctp])
+            {
+                batch.AddRule(Masquerading, rule =>
+                {
+                    rule.RequireProtocol(protocol);
+                    rule.MasqueradeUnprivileged();
+                });
+            }
+        }
+
+        batch.AddRule(Masquerading, rule => rule.Masquerade());
     }
 
     private void AddMasquerading(NftablesBatch batch, IPNetwork range)
@@ -323,7 +371,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         batch.AddRule("senders", rule =>
         {
             rule.RequirePair(HairpinSet);
-            rule.Masquerade();
+            rule.Jump(Masquerading);
         });
 
         // Replies must return through this node, which did the DNAT. Replies from local pods do so anyway, so those
@@ -333,7 +381,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
             rule.RequireDnat();
             foreach (var pods in _clusterPodCidrs) rule.RequireSource(pods, isIn: false);
             rule.RequireDestination(range, isIn: false);
-            rule.Masquerade();
+            rule.Jump(Masquerading);
         });
 
         // With a loopback source address, the pod would reply to its own loopback.
@@ -341,7 +389,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         {
             rule.RequireDnat();
             rule.RequireSource(Loopback);
-            rule.Masquerade();
+            rule.Jump(Masquerading);
         });
 
         // Hosts outside the cluster have no route to pods.
@@ -349,7 +397,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         {
             rule.RequireSource(range);
             foreach (var pods in _clusterPodCidrs) rule.RequireDestination(pods, isIn: false);
-            rule.Masquerade();
+            rule.Jump(Masquerading);
         });
     }
 

@@ -46,10 +46,7 @@ internal static class NftablesExpressions
     /// <summary>Looks up the protocol and port in a verdict map, for packets to a local address.</summary>
     public static void DispatchByPort(this NetlinkMessage rule, string map)
     {
-        const uint kindOfAddress = 3, byDestination = 2;
-        rule.Add("fib",
-            data => data.PutBigEndian(1, Register1).PutBigEndian(2, kindOfAddress).PutBigEndian(3, byDestination));
-        rule.Compare([2, 0, 0, 0]);
+        rule.RequireLocalAddress(isSource: false);
         rule.LoadMeta(Word0, Protocol);
         rule.Load(Word1, TransportHeader, 2, 2);
         rule.LookUp(map, Word0, 0);
@@ -68,6 +65,15 @@ internal static class NftablesExpressions
 
     public static void RequireDestination(this NetlinkMessage rule, IPNetwork network, bool isIn = true) =>
         rule.RequireAddress(DestinationAt, network, isIn);
+
+    /// <summary>Matches packets whose source or destination address belongs to this host.</summary>
+    public static void RequireLocalAddress(this NetlinkMessage rule, bool isSource)
+    {
+        const uint kindOfAddress = 3, bySource = 1, byDestination = 2;
+        rule.Add("fib", data => data.PutBigEndian(1, Register1).PutBigEndian(2, kindOfAddress)
+            .PutBigEndian(3, isSource ? bySource : byDestination));
+        rule.Compare([2, 0, 0, 0]);
+    }
 
     public static void RequireAddressIn(this NetlinkMessage rule, bool isSource, string set)
     {
@@ -212,6 +218,15 @@ internal static class NftablesExpressions
 
     /// <summary>SNATs the connection to the address of the outgoing interface.</summary>
     public static void Masquerade(this NetlinkMessage rule) => rule.Add("masq", _ => { });
+
+    /// <summary>Masquerades with a source port from 1024 to 65535. A free port in that range is kept.</summary>
+    public static void MasqueradeUnprivileged(this NetlinkMessage rule)
+    {
+        const uint hasPortRange = 2;
+        rule.Set(Word0, BytesOf(1024)[2..]);
+        rule.Set(Word1, BytesOf(IPEndPoint.MaxPort)[2..]);
+        rule.Add("masq", data => data.PutBigEndian(1, hasPortRange).PutBigEndian(2, Word0).PutBigEndian(3, Word1));
+    }
 
     public static void Count(this NetlinkMessage rule) => rule.Add("counter", _ => { });
 

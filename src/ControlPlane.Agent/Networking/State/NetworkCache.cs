@@ -53,6 +53,18 @@ internal sealed class NetworkCache(string data)
         set => _writer.Write(PathOf("features"), new JsonObject { ["isolatesTenants"] = value });
     }
 
+    public NetworkGuards Guards
+    {
+        get => CacheFile.Read(PathOf("guards"), json => json) is not { } json ? default : new NetworkGuards
+        {
+            RemapsPrivilegedPorts = json.Flag("remapsPrivilegedPorts") == true,
+        };
+        set => _writer.Write(PathOf("guards"), new JsonObject
+        {
+            ["remapsPrivilegedPorts"] = value.RemapsPrivilegedPorts,
+        });
+    }
+
     public ExternalIpRanges ExternalIps
     {
         get => new(CacheFile.Read(PathOf("external-ips"), json => json).Text("ranges"));

@@ -133,6 +133,11 @@ public sealed record ClusterFeature(string Name, string Description)
         "Store each user's part of a queue's usage",
         check: "Whoever may read `queueusages`, by default every team, sees the names and hours of users");
 
+    internal static ClusterFeature UnprivilegedPorts { get; } = Add(ProductRelease.V07, "unprivileged-ports",
+        "Never give a pod a source port below 1024 on its node's address",
+        check: "A pod that mounts NFS itself, such as a CSI driver without `hostNetwork`, needs `hostNetwork` or an "
+            + "`insecure` export");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 
