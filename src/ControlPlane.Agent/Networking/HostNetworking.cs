@@ -150,12 +150,14 @@ internal sealed class HostNetworking(
     public void SyncFirewall() => _firewall.Open(recheck: true);
 
     /// <summary>Updates the DNS records and DNAT rules for Services.</summary>
+    /// <param name="guards">Null if the cluster's switches are not known yet, to keep the last known.</param>
     /// <returns>The Services that exceed a budget.</returns>
     /// <exception cref="NetlinkException">The update failed and the rules are unchanged.</exception>
     public List<NetworkWarning<Service>> SetServices(IReadOnlyList<Service> services,
-        IReadOnlyList<EndpointSlice> slices, Action<Service, Exception>? onFailure = null)
+        IReadOnlyList<EndpointSlice> slices, NetworkGuards? guards, Action<Service, Exception> onFailure)
     {
-        var table = ServiceTable.Of(services, slices, name, Budgets, onFailure);
+        var table = TableOf(services, slices, guards ?? _guards, onFailure);
+        if (guards is { } known) SetGuards(known);
 
         // Rules before DNS: a connection opened before its rule exists never reaches the Service.
         if (_range is { } range) _rules.Set("services", range, table.Rules);
@@ -406,7 +408,7 @@ internal sealed class HostNetworking(
                 if (_cache is { Services: { } services, Slices: { } slices })
                 {
                     // Ignore invalid Services here. They are logged once the API is available.
-                    var table = ServiceTable.Of(services, slices, name, Budgets, (_, _) => { });
+                    var table = TableOf(services, slices, _guards, (_, _) => { });
                     _resolver.Set(table.Zone);
                     _rules.Adopt("services", range, table.Rules);
                 }
@@ -420,6 +422,10 @@ internal sealed class HostNetworking(
             }
         }
     }
+
+    private ServiceTable TableOf(IReadOnlyList<Service> services, IReadOnlyList<EndpointSlice> slices,
+        NetworkGuards guards, Action<Service, Exception> onFailure) =>
+        ServiceTable.Of(services, slices, name, Budgets, onFailure, guards.ConfinesNodePorts ? NodeAddress : null);
 
     private void ApplyLoadBalancers(IPNetwork range)
     {

@@ -146,14 +146,11 @@ internal sealed class NetworkController(
         Task Apply()
         {
             var settings = switches.Settings();
-            if (settings.Exists || (switches.HasSynced && _settings.Exists))
-            {
-                network.Budgets.Apply(settings);
-                network.SetGuards(NetworkGuards.Of(settings));
-            }
-
+            var isKnown = settings.Exists || (switches.HasSynced && _settings.Exists);
+            if (isKnown) network.Budgets.Apply(settings);
             _settings = settings;
             warnings.Report(network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),
+                isKnown ? NetworkGuards.Of(settings) : null,
                 (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
                     service.Metadata.Namespace, service.Metadata.Name)));
             return Task.CompletedTask;

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Client;
 
 namespace ControlPlane.Health.Surveys;
@@ -23,10 +24,28 @@ internal static class ExposureCheck
         }
     }
 
+    /// <summary>Names the LoadBalancers whose node ports the feature would confine.</summary>
+    public static IEnumerable<Finding> OfServices(ClusterSettings settings, IEnumerable<Service> services)
+    {
+        if (!settings.IsEnabled(ClusterFeature.LoadBalancer)) yield break;
+        foreach (var service in services.Where(one => one is { UsesDefaultLoadBalancer: true, IsProxied: true }))
+        {
+            var ports = service.Spec.Ports.Select(port => port.NodePort).Where(port => port > 0).Distinct().ToList();
+            if (ports.Count == 0) continue;
+            var despite = service.Spec.LoadBalancerSourceRanges is [_, ..] ? ", whatever its source ranges" : "";
+            yield return Warn(ClusterFeature.StrictBalancers, "if clients need that, give it the type NodePort",
+                $"service {service.Metadata.Namespace}/{service.Metadata.Name} is also open on all addresses of the "
+                + $"nodes, at port {string.Join(", ", ports)}{despite}");
+        }
+    }
+
     private static async Task<List<Finding>> ReadAsync(IResourceClient client, CancellationToken stop)
     {
         var settings = await client.GetSettingsAsync(stop);
         var findings = OfPodNetwork(settings).ToList();
+        if (settings.IsSet(ClusterFeature.StrictBalancers)) return findings;
+        var balancers = new ListQuery(null, FieldSelector: "spec.type=LoadBalancer");
+        findings.AddRange(OfServices(settings, await client.ListAsync<Service>(balancers, stop)));
         return findings;
     }
 

@@ -28,9 +28,9 @@ internal sealed record DnatRule(IPAddress? Address, byte Protocol, int Port, Imm
     public bool DropsPackets { get; init; }
 
     /// <summary>
-    /// Whether this is a <c>hostPort</c> rule. Its <see cref="Address"/>, if any, already belongs to the host.
+    /// Whether this is a host port or a node port. Its <see cref="Address"/>, if any, already belongs to the host.
     /// </summary>
-    public bool IsHostPort { get; init; }
+    public bool IsPortOfHost { get; init; }
 
     /// <summary>Whether the target is a database's primary, whose clients must leave it once it is replaced.</summary>
     public bool LeadsToPrimary { get; init; }
@@ -83,7 +83,7 @@ internal sealed record DnatRule(IPAddress? Address, byte Protocol, int Port, Imm
             .Select(port => new DnatRule(ApiAddresses.HostIP(port.HostIP) is { } own && !own.Equals(IPAddress.Any)
                 ? own : null, ProtocolOf(port.Protocol), port.HostPort!.Value, [new(address, port.Port)])
             {
-                IsHostPort = true,
+                IsPortOfHost = true,
             });
 }
 

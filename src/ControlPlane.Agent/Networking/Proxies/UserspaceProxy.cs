@@ -24,7 +24,7 @@ internal sealed class UserspaceProxy(TimeProvider time, ILogger logger) : IAsync
     /// <exception cref="NetlinkException">The local routes could not be updated.</exception>
     public void Set(IReadOnlyList<DnatRule> forwards)
     {
-        Route([.. forwards.Where(forward => !forward.IsHostPort)
+        Route([.. forwards.Where(forward => !forward.IsPortOfHost)
             .Select(forward => forward.Address).OfType<IPAddress>()]);
         var wanted = forwards.Where(forward => forward.Protocol != DnatRule.Sctp)
             .ToLookup(forward => (forward.Address, forward.Protocol, forward.Port));

@@ -19,7 +19,6 @@ internal sealed class ServiceDnatRules
     private const int StickyRuleCount = 256;
 
     private readonly ILookup<string, (SliceAddresses Slice, int Port)> _byPortName;
-    private readonly ImmutableArray<IPNetwork> _sources = [];
     private readonly IPAddress? _nodeAddress;
     private List<Entry> _entries = [];
 
@@ -28,8 +27,12 @@ internal sealed class ServiceDnatRules
     /// The address on which a LoadBalancer gets one rule for each port. Null for the cluster IP and the node ports.
     /// </param>
     /// <param name="external">The ranges in which external IPs get rules too, or null for none.</param>
+    /// <param name="confinedTo">
+    /// The only address on which the built-in load balancer's node ports are open, to its source ranges. If null, they
+    /// are open like those of other Services.
+    /// </param>
     public ServiceDnatRules(Service service, IEnumerable<EndpointSlice> slices, string node, IPAddress? nodeAddress,
-        ExternalIpRanges? external = null)
+        ExternalIpRanges? external = null, IPAddress? confinedTo = null)
     {
         Service = service;
         _nodeAddress = nodeAddress;
@@ -43,20 +46,26 @@ internal sealed class ServiceDnatRules
         var spec = service.Spec;
         if (nodeAddress is not null)
         {
-            // An IPv6 range must match no client, instead of leaving the list empty and the port open to all.
-            _sources = [.. (spec.LoadBalancerSourceRanges ?? [])
-                .Select(text => ApiAddresses.Ipv4Range(text) ?? new(IPAddress.Any, 32))];
-            foreach (var port in spec.Ports) Add(port, [nodeAddress], port.Port, spec.ExternalTrafficPolicy);
+            var sources = SourceRangesOf(service);
+            foreach (var port in spec.Ports)
+            {
+                _entries.Add(
+                    EntryOf(port, [nodeAddress], port.Port, spec.ExternalTrafficPolicy) with { Sources = sources });
+            }
         }
         // Headless and ExternalName Services have no cluster IP.
         else if (service.IsProxied && ApiAddresses.ClusterIP(spec.ClusterIP) is { } address)
         {
             IPAddress?[] others = [.. (external?.Allowed(spec.ExternalIPs ?? []) ?? []).Select(ApiAddresses.Address)];
+            var nodePortAddress = service.UsesDefaultLoadBalancer ? confinedTo : null;
+            var sources = nodePortAddress is null ? [] : SourceRangesOf(service);
             foreach (var port in spec.Ports)
             {
-                if (others.Length > 0) Add(port, others, port.Port, spec.ExternalTrafficPolicy);
-                Add(port, [address], port.Port, spec.InternalTrafficPolicy);
-                if (port.NodePort is > 0 and var own) Add(port, [null], own, spec.ExternalTrafficPolicy);
+                if (others.Length > 0) _entries.Add(EntryOf(port, others, port.Port, spec.ExternalTrafficPolicy));
+                _entries.Add(EntryOf(port, [address], port.Port, spec.InternalTrafficPolicy));
+                if (port.NodePort is not (> 0 and var own)) continue;
+                var nodePort = EntryOf(port, [nodePortAddress], own, spec.ExternalTrafficPolicy);
+                _entries.Add(nodePort with { Sources = sources, IsNodePort = true });
             }
         }
     }
@@ -104,13 +113,20 @@ internal sealed class ServiceDnatRules
             : RulesOf(_entries.TakeWhile(entry => (amount -= CostOf(entry, 1)) >= 0), 1);
     }
 
-    private void Add(ServicePort port, IPAddress?[] addresses, int number, string? policy)
+    // An IPv6 range must match no client, instead of leaving the list empty and the port open to all.
+    private static ImmutableArray<IPNetwork> SourceRangesOf(Service service) =>
+    [
+        .. (service.Spec.LoadBalancerSourceRanges ?? [])
+            .Select(text => ApiAddresses.Ipv4Range(text) ?? new(IPAddress.Any, 32)),
+    ];
+
+    private Entry EntryOf(ServicePort port, IPAddress?[] addresses, int number, string? policy)
     {
         var name = port.Name ?? "";
         var isLocal = policy == "Local";
-        _entries.Add(new(name, addresses, DnatRule.ProtocolOf(port.Protocol), number, isLocal,
+        return new(name, addresses, DnatRule.ProtocolOf(port.Protocol), number, isLocal,
             _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: true, isLocal).Length),
-            _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: false, isLocal).Length)));
+            _byPortName[name].Sum(one => (long)one.Slice.Of(isReady: false, isLocal).Length));
     }
 
     private long CostOf(int targetsMax) => _entries.Sum(entry => CostOf(entry, targetsMax));
@@ -119,7 +135,7 @@ internal sealed class ServiceDnatRules
     {
         var targets = Math.Min(targetsMax, entry.ReadyCount > 0 ? entry.ReadyCount : entry.DrainingCount);
         return entry.Addresses.Length * (Math.Max(1, targets) + (IsSticky && targets > 1 ? StickyRuleCount : 0)
-            + _sources.Length + (entry.KeepsFlows ? Math.Min(targetsMax - 1, entry.DrainingCount) : 0));
+            + entry.Sources.Length + (entry.KeepsFlows ? Math.Min(targetsMax - 1, entry.DrainingCount) : 0));
     }
 
     private List<DnatRule> RulesOf(IEnumerable<Entry> entries, int targetsMax) =>
@@ -141,7 +157,8 @@ internal sealed class ServiceDnatRules
             Draining = entry.KeepsFlows ? TargetsOf(entry, isReady: false, targetsMax - 1) : [],
             DropsPackets = entry is { IsLocal: true, ReadyCount: 0, DrainingCount: 0 }
                 && backends.Any(one => one.Slice.IsServing),
-            Sources = _sources,
+            Sources = entry.Sources,
+            IsPortOfHost = entry.IsNodePort,
             PortUse = PortUseOf(entry),
         };
     }
@@ -167,6 +184,10 @@ internal sealed class ServiceDnatRules
     private sealed record Entry(string PortName, IPAddress?[] Addresses, byte Protocol, int Port, bool IsLocal,
         long ReadyCount, long DrainingCount)
     {
+        public ImmutableArray<IPNetwork> Sources { get; init; } = [];
+
+        public bool IsNodePort { get; init; }
+
         public bool KeepsFlows => Protocol == DnatRule.Udp && ReadyCount > 0;
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using ControlPlane.Agent.Networking.Dns;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.State;
@@ -13,8 +14,9 @@ internal sealed record ServiceTable(
     /// <param name="onFailure">
     /// Called for a Service whose translation throws, which is then skipped. If null, the exception propagates.
     /// </param>
+    /// <param name="confinedTo">The address of the built-in load balancer's node ports, or null for all.</param>
     public static ServiceTable Of(IEnumerable<Service> services, IReadOnlyList<EndpointSlice> slices, string node,
-        NodeBudgets budgets, Action<Service, Exception>? onFailure = null)
+        NodeBudgets budgets, Action<Service, Exception>? onFailure = null, IPAddress? confinedTo = null)
     {
         var byService = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
         var ordered = services.OrderBy(service => service.Metadata.CreationTimestamp).ToList();
@@ -23,7 +25,7 @@ internal sealed record ServiceTable(
         {
             try
             {
-                wanted.Add(new(service, SlicesOf(service), node, nodeAddress: null, budgets.ExternalIps));
+                wanted.Add(new(service, SlicesOf(service), node, nodeAddress: null, budgets.ExternalIps, confinedTo));
             }
             catch (Exception error) when (onFailure is not null)
             {

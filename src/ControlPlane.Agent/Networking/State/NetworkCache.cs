@@ -58,10 +58,12 @@ internal sealed class NetworkCache(string data)
         get => CacheFile.Read(PathOf("guards"), json => json) is not { } json ? default : new NetworkGuards
         {
             RemapsPrivilegedPorts = json.Flag("remapsPrivilegedPorts") == true,
+            ConfinesNodePorts = json.Flag("confinesNodePorts") == true,
         };
         set => _writer.Write(PathOf("guards"), new JsonObject
         {
             ["remapsPrivilegedPorts"] = value.RemapsPrivilegedPorts,
+            ["confinesNodePorts"] = value.ConfinesNodePorts,
         });
     }
 

@@ -8,8 +8,15 @@ internal readonly record struct NetworkGuards
     /// <summary>Whether masquerading moves a source port below 1024, unless the host itself sent the packet.</summary>
     public bool RemapsPrivilegedPorts { get; init; }
 
+    /// <summary>Whether the built-in load balancer's node ports have its address and source ranges.</summary>
+    public bool ConfinesNodePorts { get; init; }
+
     public static NetworkGuards Of(ClusterSettings settings) => new()
     {
         RemapsPrivilegedPorts = settings.IsEnabled(ClusterFeature.UnprivilegedPorts),
+
+        // Without the built-in load balancer, another one sends its traffic to the node ports.
+        ConfinesNodePorts =
+            settings.IsEnabled(ClusterFeature.StrictBalancers) && settings.IsEnabled(ClusterFeature.LoadBalancer),
     };
 }

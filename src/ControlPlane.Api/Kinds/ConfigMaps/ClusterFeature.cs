@@ -138,6 +138,11 @@ public sealed record ClusterFeature(string Name, string Description)
         check: "A pod that mounts NFS itself, such as a CSI driver without `hostNetwork`, needs `hostNetwork` or an "
             + "`insecure` export");
 
+    internal static ClusterFeature StrictBalancers { get; } = Add(ProductRelease.V07, "strict-balancers",
+        "Give a LoadBalancer's node ports its address and source ranges, and require the PROXY header",
+        check: "Give the type NodePort to the Services that `doctor` lists, if clients need those ports. Each "
+            + "balancer in `proxy-protocol-from` must send the header");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

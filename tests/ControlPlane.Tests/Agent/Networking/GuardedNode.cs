@@ -20,6 +20,7 @@ internal sealed class GuardedNode : IDisposable
 
     private readonly Scratch _scratch = new();
     private readonly List<int> _descriptors = [];
+    private int _lastPort = 10_000;
 
     private GuardedNode()
     {
@@ -85,6 +86,9 @@ internal sealed class GuardedNode : IDisposable
             $"route add default via {own}"));
         return host;
     }
+
+    /// <summary>Returns a client port that conntrack has not seen.</summary>
+    public int NextPort() => ++_lastPort;
 
     public void Dispose()
     {

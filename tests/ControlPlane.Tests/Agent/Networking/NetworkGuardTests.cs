@@ -2,8 +2,10 @@ using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Networking.Services;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Harness;
 using static ControlPlane.Tests.Agent.Networking.GuardedNode;
 
@@ -44,6 +46,41 @@ public sealed class NetworkGuardTests
     });
 
     [Fact]
+    [Trait("FeatureOff", "strict-balancers"), Trait("FeatureOn", "strict-balancers")]
+    public void A_LoadBalancers_node_port_has_its_address_and_source_ranges() => Run(node =>
+    {
+        var open = new ServiceSpec
+        {
+            Type = "LoadBalancer",
+            ClusterIP = ClusterIp,
+            Ports = [new() { Port = 53, NodePort = 30_053, Protocol = "UDP" }],
+        };
+        var restricted = open with { LoadBalancerSourceRanges = ["10.0.0.2/32"] };
+        string[] both = ["load-balancer", "strict-balancers"];
+        using var server = Listen(node.Pod, ProtocolType.Udp, 53);
+
+        Assert.Equal([true, true, true], Reach(restricted, "load-balancer"));
+        Assert.Equal([true, true, false], Reach(open, both));
+        Assert.Equal([true, false, false], Reach(restricted, both));
+        Assert.True(Arrives(node.RemotePod, $"{ClusterIp}:53", server, node));
+        Assert.Equal([true, true, true], Reach(restricted, "strict-balancers"));
+        Assert.Equal([true, true, true], Reach(restricted with { LoadBalancerClass = "example.com/other" }, both));
+        Assert.Equal([true, true, true], Reach(open with { Type = "NodePort" }, both));
+
+        // A listed client and another one at the inside address, and the listed one at the outside address.
+        bool[] Reach(ServiceSpec spec, params string[] features)
+        {
+            SetService(node, spec, GuardsWith(features));
+            return
+            [
+                Arrives(node.Neighbor, $"{Inside}:30053", server, node),
+                Arrives(node.Gateway, $"{Inside}:30053", server, node),
+                Arrives(node.Neighbor, $"{Outside}:30053", server, node),
+            ];
+        }
+    });
+
+    [Fact]
     public async Task The_guards_survive_a_restart_without_servers()
     {
         using var scratch = new Scratch();
@@ -53,6 +90,37 @@ public sealed class NetworkGuardTests
         new NetworkCache(scratch.DirectoryPath).Guards = all;
 
         await Eventually.UntilAsync(() => new NetworkCache(scratch.DirectoryPath).Guards == all, () => "the file");
+    }
+
+    // The Service's endpoint is port 53 of the node's pod.
+    private static void SetService(GuardedNode node, ServiceSpec spec, NetworkGuards guards)
+    {
+        var service = new Service { Metadata = new() { Name = "dns", Namespace = "default" }, Spec = spec };
+        var slice = new EndpointSlice
+        {
+            Metadata = service.Metadata,
+            Ports = [new() { Port = 53 }],
+            Endpoints = [new() { Addresses = [$"{node.Pod.Address}"] }],
+        };
+        var confinedTo = guards.ConfinesNodePorts ? node.Host.Address : null;
+        var rules = new ServiceDnatRules(service, [slice], "n1", nodeAddress: null, external: null, confinedTo);
+        node.Rules.SetGuards(guards);
+        node.Rules.Set("services", PodCidr, [.. rules.Build(long.MaxValue)]);
+    }
+
+    // A veth pair delivers a datagram within the call that sends it. So if a second one from the host arrives first,
+    // the first was dropped. Each call is a new flow, because the client's port is never reused.
+    private static bool Arrives(PodNetwork from, string to, Socket server, GuardedNode node, string source = "0.0.0.0")
+    {
+        using var client = Bind(from, ProtocolType.Udp, node.NextPort(), source);
+        using var marker = Bind(node.Host, ProtocolType.Udp);
+        client.SendTo([1], IPEndPoint.Parse(to));
+        marker.SendTo([0], new IPEndPoint(node.Pod.Address, 53));
+        var first = new byte[1];
+        server.Receive(first);
+        if (first is [0]) return false;
+        server.Receive(first);
+        return true;
     }
 
     private static Socket Listen(PodNetwork host, ProtocolType protocol, int port)
