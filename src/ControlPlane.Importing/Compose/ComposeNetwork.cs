@@ -35,8 +35,12 @@ internal static partial class ComposeNetwork
         // Server-side apply identifies a port by its number and protocol, so omit those that a host port repeats.
         var bound = main.Json.Items("ports").Where(port => port.Has("hostPort")).Select(KeyOf).ToHashSet();
         (main.Json["ports"] as JsonArray)?.RemoveAll(port => port!["hostPort"] is null && bound.Contains(KeyOf(port)));
-        return published.Count == 0 ? services
-            : [.. services, pod.ToService($"{pod.Name}-published", published).Set("spec.type", "LoadBalancer")];
+        if (published.Count == 0) return services;
+
+        // Compose opens only the ports that the file names.
+        var balancer = pod.ToService($"{pod.Name}-published", published)
+            .Set("spec.type", "LoadBalancer").Set("spec.allocateLoadBalancerNodePorts", false);
+        return [.. services, balancer];
 
         static string KeyOf(JsonNode port) => $"{port["containerPort"]}/{port["protocol"]}";
     }
