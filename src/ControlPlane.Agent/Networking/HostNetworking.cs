@@ -335,7 +335,8 @@ internal sealed class HostNetworking(
         var address = ApiAddresses.Address(_cluster.ApiAddress)!;
         try
         {
-            _rules.Set("api", range, [new(address, DnatRule.Tcp, httpsPort, [new(host, port)])]);
+            _rules.Set("api", range,
+                [new(address, DnatRule.Tcp, httpsPort, [new(host, port)]) { IsClusterIp = true }]);
             return node with { ApiHost = address.ToString(), ApiPort = httpsPort };
         }
         catch (NetlinkException)

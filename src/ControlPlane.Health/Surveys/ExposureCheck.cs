@@ -22,6 +22,12 @@ internal static class ExposureCheck
             yield return Warn(ClusterFeature.UnprivilegedPorts, "check that no pod mounts NFS itself",
                 "any pod can connect from its node's address and a port below 1024, which NFS exports trust");
         }
+
+        if (!settings.IsSet(ClusterFeature.PrivatePods))
+        {
+            yield return Warn(ClusterFeature.PrivatePods, "check that no host outside the cluster relies on that",
+                "any host on a node's link can route connections to pods and cluster IPs");
+        }
     }
 
     /// <summary>Names the LoadBalancers whose node ports the feature would confine.</summary>

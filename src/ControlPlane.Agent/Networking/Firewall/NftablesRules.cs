@@ -323,6 +323,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         }
 
         uplinks.AddDrops(batch, range, _guard?.Ranges, _clusterPodCidrs);
+        if (_guards.DropsNeighbors) NeighborGuard.AddTo(batch, range, _clusterPodCidrs, forwards, uplinks);
         AddHostGuard(batch, range);
         AddMasqueradingChain(batch);
         AddMasquerading(batch, range);

@@ -32,6 +32,9 @@ internal sealed record DnatRule(IPAddress? Address, byte Protocol, int Port, Imm
     /// </summary>
     public bool IsPortOfHost { get; init; }
 
+    /// <summary>Whether <see cref="Address"/> is a cluster IP, which is meant only for pods and nodes.</summary>
+    public bool IsClusterIp { get; init; }
+
     /// <summary>Whether the target is a database's primary, whose clients must leave it once it is replaced.</summary>
     public bool LeadsToPrimary { get; init; }
 

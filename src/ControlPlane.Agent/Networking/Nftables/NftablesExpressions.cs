@@ -128,6 +128,13 @@ internal static class NftablesExpressions
         rule.Compare(Encoding.ASCII.GetBytes(prefix));
     }
 
+    /// <summary>Matches packets that arrived on the interface with this index.</summary>
+    public static void RequireInput(this NetlinkMessage rule, int link)
+    {
+        rule.LoadMeta(Register1, Link);
+        rule.Compare(BitConverter.GetBytes(link));
+    }
+
     /// <summary>Matches packets that leave on the interface with this index.</summary>
     public static void RequireOutput(this NetlinkMessage rule, int link)
     {

@@ -62,7 +62,8 @@ internal sealed class ServiceDnatRules
             foreach (var port in spec.Ports)
             {
                 if (others.Length > 0) _entries.Add(EntryOf(port, others, port.Port, spec.ExternalTrafficPolicy));
-                _entries.Add(EntryOf(port, [address], port.Port, spec.InternalTrafficPolicy));
+                var clusterIp = EntryOf(port, [address], port.Port, spec.InternalTrafficPolicy);
+                _entries.Add(clusterIp with { IsClusterIp = true });
                 if (port.NodePort is not (> 0 and var own)) continue;
                 var nodePort = EntryOf(port, [nodePortAddress], own, spec.ExternalTrafficPolicy);
                 _entries.Add(nodePort with { Sources = sources, IsNodePort = true });
@@ -159,6 +160,7 @@ internal sealed class ServiceDnatRules
                 && backends.Any(one => one.Slice.IsServing),
             Sources = entry.Sources,
             IsPortOfHost = entry.IsNodePort,
+            IsClusterIp = entry.IsClusterIp,
             PortUse = PortUseOf(entry),
         };
     }
@@ -187,6 +189,8 @@ internal sealed class ServiceDnatRules
         public ImmutableArray<IPNetwork> Sources { get; init; } = [];
 
         public bool IsNodePort { get; init; }
+
+        public bool IsClusterIp { get; init; }
 
         public bool KeepsFlows => Protocol == DnatRule.Udp && ReadyCount > 0;
     }

@@ -59,11 +59,13 @@ internal sealed class NetworkCache(string data)
         {
             RemapsPrivilegedPorts = json.Flag("remapsPrivilegedPorts") == true,
             ConfinesNodePorts = json.Flag("confinesNodePorts") == true,
+            DropsNeighbors = json.Flag("dropsNeighbors") == true,
         };
         set => _writer.Write(PathOf("guards"), new JsonObject
         {
             ["remapsPrivilegedPorts"] = value.RemapsPrivilegedPorts,
             ["confinesNodePorts"] = value.ConfinesNodePorts,
+            ["dropsNeighbors"] = value.DropsNeighbors,
         });
     }
 

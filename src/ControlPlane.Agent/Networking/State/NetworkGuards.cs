@@ -11,9 +11,13 @@ internal readonly record struct NetworkGuards
     /// <summary>Whether the built-in load balancer's node ports have its address and source ranges.</summary>
     public bool ConfinesNodePorts { get; init; }
 
+    /// <summary>Whether only pods and nodes can connect to the addresses of pods and Services.</summary>
+    public bool DropsNeighbors { get; init; }
+
     public static NetworkGuards Of(ClusterSettings settings) => new()
     {
         RemapsPrivilegedPorts = settings.IsEnabled(ClusterFeature.UnprivilegedPorts),
+        DropsNeighbors = settings.IsEnabled(ClusterFeature.PrivatePods),
 
         // Without the built-in load balancer, another one sends its traffic to the node ports.
         ConfinesNodePorts =

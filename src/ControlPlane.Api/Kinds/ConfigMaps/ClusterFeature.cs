@@ -143,6 +143,11 @@ public sealed record ClusterFeature(string Name, string Description)
         check: "Give the type NodePort to the Services that `doctor` lists, if clients need those ports. Each "
             + "balancer in `proxy-protocol-from` must send the header");
 
+    internal static ClusterFeature PrivatePods { get; } = Add(ProductRelease.V07, "private-pods",
+        "Drop connections that other hosts route to the address of a pod or a Service",
+        check: "Hosts outside the cluster, and a node's own VMs and Docker containers, then need a node port, a "
+            + "LoadBalancer or an Ingress");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

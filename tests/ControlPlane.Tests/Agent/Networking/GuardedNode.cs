@@ -82,7 +82,7 @@ internal sealed class GuardedNode : IDisposable
         });
         Ip($"link add {link} up type veth peer name eth0 netns {host.File}",
             $"address add {own} peer {address} dev {link}");
-        host.Inside(() => Ip("link set eth0 up", $"address add {address} peer {own} dev eth0",
+        host.Inside(() => Ip("link set lo up", "link set eth0 up", $"address add {address} peer {own} dev eth0",
             $"route add default via {own}"));
         return host;
     }

@@ -59,25 +59,68 @@ public sealed class NetworkGuardTests
         string[] both = ["load-balancer", "strict-balancers"];
         using var server = Listen(node.Pod, ProtocolType.Udp, 53);
 
-        Assert.Equal([true, true, true], Reach(restricted, "load-balancer"));
-        Assert.Equal([true, true, false], Reach(open, both));
-        Assert.Equal([true, false, false], Reach(restricted, both));
-        Assert.True(Arrives(node.RemotePod, $"{ClusterIp}:53", server, node));
-        Assert.Equal([true, true, true], Reach(restricted, "strict-balancers"));
-        Assert.Equal([true, true, true], Reach(restricted with { LoadBalancerClass = "example.com/other" }, both));
-        Assert.Equal([true, true, true], Reach(open with { Type = "NodePort" }, both));
+        Expect([true, true, true], restricted, "load-balancer");
+        Expect([true, true, false], open, both);
+        Expect([true, false, false], restricted, both);
+        Check(arrives: true, node.RemotePod, $"{ClusterIp}:53", server, node);
+        Expect([true, true, true], restricted, "strict-balancers");
+        Expect([true, true, true], restricted with { LoadBalancerClass = "example.com/other" }, both);
+        Expect([true, true, true], open with { Type = "NodePort" }, both);
 
         // A listed client and another one at the inside address, and the listed one at the outside address.
-        bool[] Reach(ServiceSpec spec, params string[] features)
+        void Expect(bool[] arrives, ServiceSpec spec, params string[] features)
         {
             SetService(node, spec, GuardsWith(features));
-            return
-            [
-                Arrives(node.Neighbor, $"{Inside}:30053", server, node),
-                Arrives(node.Gateway, $"{Inside}:30053", server, node),
-                Arrives(node.Neighbor, $"{Outside}:30053", server, node),
-            ];
+            Check(arrives[0], node.Neighbor, $"{Inside}:30053", server, node);
+            Check(arrives[1], node.Gateway, $"{Inside}:30053", server, node);
+            Check(arrives[2], node.Neighbor, $"{Outside}:30053", server, node);
         }
+    });
+
+    [Theory]
+    [InlineData("10.244.0.2:53")]
+    [InlineData("10.244.0.0:53")]
+    [InlineData($"{ClusterIp}:53")]
+    [Trait("FeatureOff", "private-pods"), Trait("FeatureOn", "private-pods")]
+    public void Only_pods_and_nodes_reach_an_internal_address(string target) => Run(node =>
+    {
+        var spec = new ServiceSpec
+        {
+            Type = "NodePort",
+            ClusterIP = ClusterIp,
+            Ports = [new() { Port = 53, NodePort = 30_053, Protocol = "UDP" }],
+        };
+        var bridged = node.AddHost("bridge0", "10.244.0.0", "10.244.0.3");
+        node.Rules.Set("names", PodCidr, [new(PodCidr.BaseAddress, DnatRule.Udp, 53, [new(node.Pod.Address, 53)])]);
+        SetService(node, spec, GuardsWith());
+        using var server = Listen(node.Pod, ProtocolType.Udp, 53);
+        PodNetwork[] strangers = [node.Neighbor, node.Gateway];
+        PodNetwork[] members = [node.Host, node.Pod, node.RemotePod, bridged];
+        Assert.All(strangers, from => Check(arrives: true, from, target, server, node));
+
+        SetService(node, spec, GuardsWith("private-pods"));
+
+        Assert.All(members, from => Check(arrives: true, from, target, server, node));
+        foreach (var stranger in strangers)
+        {
+            Check(arrives: false, stranger, target, server, node);
+            Check(arrives: true, stranger, $"{Inside}:30053", server, node);
+            stranger.Inside(() => Ip("address add 10.244.1.2 dev eth0", "address add 10.244.200.1 dev eth0"));
+            Check(arrives: false, stranger, target, server, node, source: "10.244.1.2");
+            Check(arrives: false, stranger, target, server, node, source: "10.244.200.1");
+        }
+
+        Ip("route add 10.244.200.0/24 via 192.0.2.2");
+        node.Rules.Repair();
+        Check(arrives: true, node.Gateway, target, server, node, source: "10.244.200.1");
+    });
+
+    [Fact]
+    public void A_private_pod_gets_the_replies_of_other_hosts() => Run(node =>
+    {
+        node.Rules.SetGuards(GuardsWith("private-pods"));
+        using var server = Listen(node.Gateway, ProtocolType.Tcp, 80);
+        Assert.Equal(Outside, $"{SenderOf(node.Pod, 5000, "192.0.2.2:80", server).Address}");
     });
 
     [Fact]
@@ -108,19 +151,17 @@ public sealed class NetworkGuardTests
         node.Rules.Set("services", PodCidr, [.. rules.Build(long.MaxValue)]);
     }
 
-    // A veth pair delivers a datagram within the call that sends it. So if a second one from the host arrives first,
-    // the first was dropped. Each call is a new flow, because the client's port is never reused.
-    private static bool Arrives(PodNetwork from, string to, Socket server, GuardedNode node, string source = "0.0.0.0")
+    // Sends a datagram of a new flow. If it must be dropped, a second one from the host must be the next to arrive.
+    private static void Check(
+        bool arrives, PodNetwork from, string to, Socket server, GuardedNode node, string source = "0.0.0.0")
     {
         using var client = Bind(from, ProtocolType.Udp, node.NextPort(), source);
         using var marker = Bind(node.Host, ProtocolType.Udp);
         client.SendTo([1], IPEndPoint.Parse(to));
-        marker.SendTo([0], new IPEndPoint(node.Pod.Address, 53));
-        var first = new byte[1];
-        server.Receive(first);
-        if (first is [0]) return false;
-        server.Receive(first);
-        return true;
+        if (!arrives) marker.SendTo([0], new IPEndPoint(node.Pod.Address, 53));
+        var received = new byte[1];
+        server.Receive(received);
+        Assert.Equal(arrives, received is [1]);
     }
 
     private static Socket Listen(PodNetwork host, ProtocolType protocol, int port)

@@ -8,6 +8,7 @@ public sealed class ExposureCheckTests
 {
     [Theory]
     [InlineData("unprivileged-ports")]
+    [InlineData("private-pods")]
     public void A_warning_names_a_feature_until_it_is_enabled_or_disabled(string feature)
     {
         bool NamesIt(Finding finding) => finding.Remedy.EndsWith($"enable {feature}", StringComparison.Ordinal);
