@@ -30,6 +30,8 @@ internal sealed class ClaimWatches
 
     public List<IngressClassView> Classes => _classes.Views<IngressClassView>();
 
+    public ClusterSettings Settings => _features.Settings();
+
     /// <summary>Recomputed only after a change, which is much rarer than one of endpoints.</summary>
     public IngressClaims Claims
     {
@@ -37,7 +39,7 @@ internal sealed class ClaimWatches
         {
             if (!_isStale) return _claims;
             _isStale = false;
-            var settings = _features.Settings();
+            var settings = Settings;
             _claims = IngressClaims.Of(BuiltInIngress.Select(_ingresses.Views<IngressView>(), Classes, settings),
                 settings, _namespaces.Views<Namespace>(), _records.Views<Lease>());
             AcmeHosts = AcmeSettings.Of(Classes) is null ? []

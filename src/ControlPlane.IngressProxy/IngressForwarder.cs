@@ -62,6 +62,12 @@ internal sealed class IngressForwarder : IDisposable
         ProxiedRequest? request = null;
         try
         {
+            if (Forwarded.LacksProxyHeader(context))
+            {
+                await RespondAsync(context, 400, MissingProxyHeader.Message);
+                return;
+            }
+
             request = new ProxiedRequest(context, Forwarded);
 
             // HttpRequest.Host would decode Punycode, in which Ingresses name international hosts.

@@ -158,7 +158,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
             if (await group.WaitAsync(RetryInterval, cancellationToken))
             {
                 connection.LearnServers(_servers = ServersIn(servers));
-                _forwarder.Forwarded = ForwardedHeaders.Of(ingresses.Classes);
+                _forwarder.Forwarded = ForwardedHeaders.Of(ingresses.Classes, ingresses.Settings);
                 _forwarder.Routes = new(ingresses.Claims, services.Views<Service>(), slices.Views<EndpointSlice>());
                 _acme.SetHosts(ingresses.AcmeHosts);
                 await SyncSecretsAsync(group, secrets);

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Client;
 
@@ -45,6 +46,13 @@ internal static class ExposureCheck
         }
     }
 
+    public static IEnumerable<Finding> OfTcpBalancers(IEnumerable<IngressClassView> classes) =>
+        from one in classes
+        let listed = one.Metadata.Annotations?.GetValueOrDefault(IngressClassView.ProxyProtocolAnnotation)
+        where one.IsBuiltIn && !string.IsNullOrWhiteSpace(listed)
+        select Warn(ClusterFeature.StrictBalancers, "check that each sends the header",
+            $"the balancers at {listed} are served without a PROXY header, in whose place a visitor can forge one");
+
     private static async Task<List<Finding>> ReadAsync(IResourceClient client, CancellationToken stop)
     {
         var settings = await client.GetSettingsAsync(stop);
@@ -52,6 +60,7 @@ internal static class ExposureCheck
         if (settings.IsSet(ClusterFeature.StrictBalancers)) return findings;
         var balancers = new ListQuery(null, FieldSelector: "spec.type=LoadBalancer");
         findings.AddRange(OfServices(settings, await client.ListAsync<Service>(balancers, stop)));
+        findings.AddRange(OfTcpBalancers(await client.ListAsync<IngressClassView>(ListQuery.All, stop)));
         return findings;
     }
 

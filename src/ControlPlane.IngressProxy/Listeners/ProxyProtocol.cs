@@ -7,8 +7,9 @@ namespace ControlPlane.IngressProxy.Listeners;
 
 /// <summary>
 /// The connection middleware for a TCP balancer's connections, which must come before TLS. It makes the visitor in the
-/// <see cref="ProxyHeader"/> the connection's peer. The header is optional, because health checks often lack it, and
-/// because the release checks may come from the balancer's subnet.
+/// <see cref="ProxyHeader"/> the connection's peer. A connection without a header is marked with
+/// <see cref="MissingProxyHeader"/> instead of closed, because health checks often lack it, and because the release
+/// checks may come from the balancer's subnet.
 /// </summary>
 internal static class ProxyProtocol
 {
@@ -28,6 +29,7 @@ internal static class ProxyProtocol
         }
 
         if (header.State is ProxyHeaderState.Invalid or ProxyHeaderState.Incomplete) return;
+        if (header.State == ProxyHeaderState.Absent) connection.Features.Set(MissingProxyHeader.Instance);
         if (header.Source is not null) connection.RemoteEndPoint = header.Source;
         await next(connection);
     }

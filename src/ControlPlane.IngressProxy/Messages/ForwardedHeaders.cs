@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Rules;
 using ControlPlane.Client;
@@ -11,11 +12,17 @@ namespace ControlPlane.IngressProxy.Messages;
 /// <param name="tcpBalancers">They pass a visitor's headers on unchecked, and so are never trusted.</param>
 internal sealed class ForwardedHeaders(IReadOnlyList<IPNetwork> trusted, IReadOnlyList<IPNetwork> tcpBalancers)
 {
-    public static ForwardedHeaders Of(IEnumerable<IngressClassView> classes)
+    /// <summary>Whether a TCP balancer's visitors are served only with a PROXY protocol header.</summary>
+    public bool RequiresProxyHeader { get; init; }
+
+    public static ForwardedHeaders Of(IEnumerable<IngressClassView> classes, ClusterSettings settings)
     {
         var builtIn = classes.Where(one => one.IsBuiltIn).ToList();
         return new(
-            RangesIn(IngressClassView.TrustedProxiesAnnotation), RangesIn(IngressClassView.ProxyProtocolAnnotation));
+            RangesIn(IngressClassView.TrustedProxiesAnnotation), RangesIn(IngressClassView.ProxyProtocolAnnotation))
+        {
+            RequiresProxyHeader = settings.IsEnabled(ClusterFeature.StrictBalancers),
+        };
 
         List<IPNetwork> RangesIn(string annotation) =>
         [
@@ -26,6 +33,18 @@ internal sealed class ForwardedHeaders(IReadOnlyList<IPNetwork> trusted, IReadOn
 
     public bool IsTcpBalancer(IPAddress address) =>
         tcpBalancers.Count > 0 && tcpBalancers.Any(range => range.Contains(Unmapped(address)));
+
+    /// <summary>
+    /// Returns whether a request must be rejected, because its balancer sends no PROXY header and so would pass on one
+    /// that a visitor has forged. A release check is served: such a visitor gains nothing by posing as one.
+    /// </summary>
+    public bool LacksProxyHeader(HttpContext context)
+    {
+        if (!RequiresProxyHeader || tcpBalancers.Count == 0) return false;
+        if (context.Features.Get<MissingProxyHeader>() is null) return false;
+        var request = context.Request;
+        return !HttpMethods.IsGet(request.Method) || !request.Headers.ContainsKey(RouteProbe.Header);
+    }
 
     public void AddTo(HeaderList headers, HttpContext context)
     {

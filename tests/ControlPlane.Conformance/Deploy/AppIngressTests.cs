@@ -142,6 +142,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
             var front = isTls ? balancer.Https : balancer.Http;
             var node = new IPEndPoint(IPAddress.Parse(_pool.AddressOf(1)), isTls ? 443 : 80);
             Assert.Equal("200", await StatusAsync(Visitor, front, isTls));
+            Assert.Equal("400", await StatusAsync(_pool.AddressOf(253), node, isTls));
             foreach (var (from, to) in new[] { (Stranger, front), (_pool.AddressOf(254), node) })
             {
                 Assert.Equal("403", await StatusAsync(from, to, isTls));

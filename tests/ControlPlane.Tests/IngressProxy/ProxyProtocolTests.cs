@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Net;
 using System.Text;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Harness;
 using ControlPlane.IngressProxy.Listeners;
 using ControlPlane.IngressProxy.Messages;
@@ -92,6 +93,24 @@ public sealed class ProxyProtocolTests
         stage.Forwarder.Forwarded = new([range, IPNetwork.Parse("203.0.113.0/24")], [range]);
         using var client = await RawPeer.ConnectAsync(stage.Address);
         await client.SendAsync($"{header}GET / HTTP/1.1\r\nHost: a.test\r\nX-Forwarded-For: 192.0.2.1\r\n\r\n");
+        Assert.StartsWith($"HTTP/1.1 {status} ", await client.ReadHeadAsync());
+    }
+
+    [Theory]
+    [InlineData(false, "GET / HTTP/1.1", "200")]
+    [InlineData(true, "GET / HTTP/1.1", "400")]
+    [InlineData(true, Visitor + "GET / HTTP/1.1", "200")]
+    [InlineData(true, "PROXY UNKNOWN\r\nGET / HTTP/1.1", "200")]
+    [InlineData(true, $"GET / HTTP/1.1\r\n{RouteProbe.Header}: a", "200")]
+    [InlineData(true, $"DELETE / HTTP/1.1\r\n{RouteProbe.Header}: a", "400")]
+    [Trait("FeatureOff", "strict-balancers"), Trait("FeatureOn", "strict-balancers")]
+    public async Task A_listed_balancer_without_a_header_gets_only_checks(bool isEnabled, string start, string status)
+    {
+        await using var stage = await RuleStage.StartAsync();
+        stage.Route([RuleStage.IngressOf("a.test", "/")]);
+        stage.Forwarder.Forwarded = new([], [IPNetwork.Parse("127.0.0.1/32")]) { RequiresProxyHeader = isEnabled };
+        using var client = await RawPeer.ConnectAsync(stage.Address);
+        await client.SendAsync($"{start}\r\nHost: a.test\r\n\r\n");
         Assert.StartsWith($"HTTP/1.1 {status} ", await client.ReadHeadAsync());
     }
 
