@@ -89,13 +89,19 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         return version;
     }
 
-    /// <summary>Returns a Secret's base64 values. Only <see cref="EnvSecret"/> may be missing.</summary>
+    /// <summary>Returns a Secret's base64 values.</summary>
+    /// <param name="secret">
+    /// Null for <see cref="EnvSecret"/>. Only that may be missing, and the current release's copy then takes its place.
+    /// </param>
     public async Task<JsonObject> ConfigAsync(string? secret, CancellationToken stop)
     {
-        var found = secret is null ? await Client.FindAsync(KeyOf(Secret.Resource, EnvSecret), stop)
+        var found = secret is null ? await FindEnvSecretAsync(stop) ?? await FindReleasedConfigAsync(stop)
             : await Client.GetAsync(KeyOf(Secret.Resource, secret), stop);
         return found?.ToDocument().Object("data")?.DeepClone().AsObject() ?? [];
     }
+
+    public async Task<ResourceObject?> FindEnvSecretAsync(CancellationToken stop) =>
+        await Client.FindAsync(KeyOf(Secret.Resource, EnvSecret), stop);
 
     /// <summary>Returns <see cref="EnvSecret"/> with the app's label, given the stored one or null.</summary>
     public JsonObject EditableConfigOf(JsonObject? stored)
@@ -161,5 +167,11 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         if (item.ToDocument().Text("metadata", "labels", AppVersion.AppLabel) == Name) return;
         throw new UserException($"{ObjectLabel.Of(item)} exists and does not belong to the app "
             + $"\"{Name}\"; delete it, or choose another --name");
+    }
+
+    private async Task<ResourceObject?> FindReleasedConfigAsync(CancellationToken stop)
+    {
+        var copy = (await ReleasesAsync(stop)).LastOrDefault()?.Version.ConfigSecret;
+        return copy is null ? null : await Client.FindAsync(KeyOf(Secret.Resource, copy), stop);
     }
 }

@@ -59,6 +59,7 @@ internal sealed class AppReleaser(ReleaseContext context)
             failures = new(Store, held.Uid, request.Description, context.User);
             await failures.BeginAsync(AppRelease.ObjectNameOf(Store.Name, number), stop);
             var baseline = await AppBaseline.ReadAsync(Store, current?.Version, stop);
+            await RestoreEnvSecretAsync(baseline.Saved, stop);
             context.Out.WriteLines(baseline.DefaultsChangesTo(request.Version));
             request = request with { Version = baseline.Complete(request.Version) };
             request = request with { Version = await CheckWaiver.ApplyAsync(context, request.Version, stop) };
@@ -189,6 +190,14 @@ internal sealed class AppReleaser(ReleaseContext context)
 
             return null;
         }
+    }
+
+    // Before the rollout, which would create an empty Secret and leave that behind if it is reverted.
+    private async Task RestoreEnvSecretAsync(JsonObject saved, CancellationToken stop)
+    {
+        if (saved.Count == 0 || await Store.FindEnvSecretAsync(stop) is not null) return;
+        await SaveConfigAsync(saved, stop);
+        context.Out.WriteLine($"Restored the missing Secret {Store.EnvSecret} from the current release");
     }
 
     /// <returns>The failure, with a sentence about the resulting state.</returns>

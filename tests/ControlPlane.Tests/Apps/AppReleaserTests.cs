@@ -17,6 +17,7 @@ using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Client;
 using ControlPlane.Controllers.Ingresses;
 using ControlPlane.Harness;
 using ControlPlane.Platform;
@@ -91,6 +92,21 @@ public sealed class AppReleaserTests
             version.Settings.Document["schedules"] = JsonNode.Parse($$"""{"both":{{Entry}}, "{{image}}":{{Entry}} }""");
             return app.Releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(version, [], "")), Stop);
         }
+    }
+
+    [Fact]
+    public async Task A_deleted_config_Secret_is_restored_from_the_current_release()
+    {
+        var app = new App();
+        var store = app.Releaser.Store;
+        await app.ReleaseAsync("one", "old");
+        await app.Api.DeleteIfExistsAsync(store.KeyOf(Secret.Resource, store.EnvSecret), Stop);
+
+        var release = await app.Releaser.ReleaseAsync(
+            async () => new ReleaseRequest(App.VersionOf("two", "old"), await store.ConfigAsync(null, Stop), ""), Stop);
+
+        Assert.Equal("one", (await store.ConfigAsync(release.Version.ConfigSecret, Stop)).Single().Key);
+        Assert.Equal("one", (await store.ConfigAsync(store.EnvSecret, Stop)).Single().Key);
     }
 
     [Fact]
