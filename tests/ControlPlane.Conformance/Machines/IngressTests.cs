@@ -7,6 +7,7 @@ namespace ControlPlane.Conformance.Machines;
 public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private const string Ingresses = "/apis/networking.k8s.io/v1/namespaces/default/ingresses";
+    private const string Features = "/api/v1/namespaces/kube-system/configmaps/controlplane-features";
     private const string Services = "/api/v1/namespaces/default/services";
 
     private readonly MachinePool _pool = new() { NodeGracePeriod = "60s" };
@@ -54,14 +55,14 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
         await CheckPrivilegesAsync();
         await RollOutAsync();
         await BalanceAsync();
+        await SwitchGuardsAsync();
 
         _pool.Server.Pause();
         var duringOutage = await GetAsync(Edge);
         _pool.Server.Resume();
         Assert.Equal("version 2\n", duringOutage);
 
-        await _cluster.PatchAsync("/api/v1/namespaces/kube-system/configmaps/controlplane-features",
-            "data: {ingress: 'false', load-balancer: 'false'}");
+        await _cluster.PatchAsync(Features, "data: {ingress: 'false', load-balancer: 'false'}");
         await UntilAddressesAsync($"{Ingresses}/web");
         await UntilAddressesAsync($"{Services}/public");
         var created = await _kubectl.RunAsync("create", "service", "loadbalancer", "late", "--tcp=81");
@@ -111,6 +112,33 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
         await Task.WhenAll(UntilGetAsync($"{Edge}:8080", null), UntilGetAsync($"{Worker}:8080", null));
         await _cluster.PatchAsync($"{Services}/public", $"spec: {{loadBalancerSourceRanges: [{Edge}/24]}}");
         foreach (var host in (string[])[Edge, Worker]) await UntilGetAsync($"{host}:8080", "version 2\n");
+    }
+
+    // This process is a neighbor on the nodes' link. An upgraded cluster lacks the switches.
+    private async Task SwitchGuardsAsync()
+    {
+        var service = await _cluster.PatchAsync($"{Services}/public", "spec: {loadBalancerSourceRanges: null}");
+        var nodePort = $"{Worker}:{service.Items("spec", "ports").Single().Number("nodePort")}";
+        var clusterIp = service.Text("spec", "clusterIP");
+        await ProgramAsync("ip", "route", "add", clusterIp, "via", Worker);
+        await UntilGetAsync(nodePort, "version 2\n");
+        await _cluster.PatchAsync($"{Services}/public", $"spec: {{loadBalancerSourceRanges: [{Edge}/32]}}");
+        string[] privateTargets = [nodePort, $"{clusterIp}:8080"];
+        await Task.WhenAll(privateTargets.Select(target => UntilGetAsync(target, null)));
+
+        await _cluster.PatchAsync(Features, "data: {strict-balancers: null, private-pods: null}");
+        await Task.WhenAll(privateTargets.Select(target => UntilGetAsync(target, "version 2\n")));
+        var report = await ProgramAsync(BinaryProcess.BinaryPath, "doctor", "--kubeconfig", _pool.KubeConfig);
+        Assert.Contains("service default/public is also open", report);
+        Assert.Contains("feature enable private-pods", report);
+
+        await _cluster.PatchAsync(Features, "data: {strict-balancers: 'true', private-pods: 'true'}");
+        await Task.WhenAll(privateTargets.Select(target => UntilGetAsync(target, null)));
+        await _cluster.PatchAsync($"{Services}/public", "spec: {loadBalancerSourceRanges: null}");
+        await UntilGetAsync($"{Worker}:8080", "version 2\n");
+
+        async Task<string> ProgramAsync(string program, params string[] arguments) =>
+            (await BinaryProcess.RunAsync(program, _pool.Scratch.DirectoryPath, null, arguments)).Output;
     }
 
     private Task<string> RunAsync(string command) => _kubectl!.OkAsync(command.Split(' '));
