@@ -16,5 +16,12 @@ public sealed class SlowFactAttribute : FactAttribute, ITraitAttribute
         Explicit = true;
     }
 
+    /// <summary>Gives the test an hour. For the longest ones of <c>.ci/long</c>.</summary>
+    public bool IsLongest
+    {
+        get => Timeout == TestTimeout.LongestTestMs;
+        set => Timeout = value ? TestTimeout.LongestTestMs : TestTimeout.WholeTestMs;
+    }
+
     public IReadOnlyCollection<KeyValuePair<string, string>> GetTraits() => [new("Speed", "Slow")];
 }

@@ -38,7 +38,7 @@ public sealed class GuestTests(ITestOutputHelper output) : IAsyncDisposable
         await _guest.DisposeAsync();
     }
 
-    [SlowFact(Timeout = TestTimeout.LongestTestMs)]
+    [SlowFact(IsLongest = true)]
     [Trait("Suite", "Long")]
     [Trait("Part", "guest")]
     public async Task A_debian_host_is_set_up_serves_an_app_through_a_firewall_and_a_reboot_and_is_left_clean()

@@ -11,7 +11,7 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
     private const int Visitor = 4;
     private const string Deploy = "env $(cat /etc/default/controlplane-agent) controlplane deploy";
 
-    [SlowFact(Timeout = TestTimeout.LongestTestMs)]
+    [SlowFact(IsLongest = true)]
     [Trait("Suite", "Long")]
     [Trait("Part", "hosts")]
     public async Task No_page_row_or_job_is_lost_in_an_upgrade_a_rollback_and_the_switch()

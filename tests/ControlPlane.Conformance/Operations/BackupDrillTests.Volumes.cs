@@ -81,7 +81,7 @@ public sealed partial class BackupDrillTests
         await CheckFailuresAndRetentionAsync();
     }
 
-    [SlowFact(Timeout = TestTimeout.LongestTestMs)]
+    [SlowFact(IsLongest = true)]
     [Trait("Suite", "Long")]
     [Trait("Part", "backups")]
     public async Task A_volume_backup_of_3_GB_takes_no_more_memory_than_one_of_1_GB()
