@@ -17,9 +17,6 @@ changed_files() { # COMMIT PATH...
   git ls-files --others --exclude-standard -- "${@:2}"
 }
 
-# Prints a new seed. It fits a 32-bit integer, and is beyond those that .ci/run uses.
-new_seed() { shuf -i 1000000-999999999 -n 1; }
-
 install_tools() { .ci/install "$tools"; }
 
 use_tools() {
