@@ -27,8 +27,8 @@ public sealed class AdapterTests
         await CreateAsync([Worker("idle"), Worker("busy")]);
         var uid = await kubectl.OkAsync("get", "worker/busy", "-o", "jsonpath={.metadata.uid}");
 
-        // If these held the controller's workers, their timeouts would add up to minutes.
-        await CreateAsync(Enumerable.Range(0, 100).Select(index => Autoscaler($"stuck-{index}", "idle",
+        // If these held the controller's eight workers, their timeouts of 10 s would add up to more than the test's.
+        await CreateAsync(Enumerable.Range(0, 300).Select(index => Autoscaler($"stuck-{index}", "idle",
             "type: Object, object: {describedObject: {apiVersion: v1, kind: Namespace, name: default}, "
             + "metric: {name: stuck}, target: {type: Value, value: 1}}")));
         await Eventually.UntilAsync(() => !adapter.Requests.IsEmpty, () => "the adapter was not called");

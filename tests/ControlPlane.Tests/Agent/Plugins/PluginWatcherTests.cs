@@ -15,6 +15,7 @@ public sealed class PluginWatcherTests
         using var scratch = new Scratch();
         await using var tasks = new TaskSupervisor(NullLogger.Instance, TimeProvider.System);
         var log = new ConcurrentQueue<string>();
+        var hangs = new ConcurrentQueue<Task>();
 
         // Longer than a socket address.
         var link = Directory.CreateSymbolicLink(scratch[new string('x', 120)], scratch["registry"]).FullName;
@@ -29,6 +30,9 @@ public sealed class PluginWatcherTests
         await UntilAsync("other: False this node does not support plug-ins of type \"DRAPlugin\"", 1);
         Assert.Contains($"added {link}/good/reg.sock", log);
 
+        // Otherwise the others have waited for its timeout.
+        Assert.DoesNotContain(hangs, hang => hang.IsCompleted);
+
         Task UntilAsync(string line, int count)
         {
             watcher.Scan();
@@ -38,7 +42,13 @@ public sealed class PluginWatcherTests
         Task<UnixGrpcServer> StartAsync(string name, string type) =>
             UnixGrpcServer.StartAsync(scratch[$"registry/{name}/reg.sock"], async (method, request, aborted) =>
             {
-                if (name == "hanging") await new TaskCompletionSource().Task.WaitAsync(aborted);
+                if (name == "hanging")
+                {
+                    var hang = new TaskCompletionSource().Task.WaitAsync(aborted);
+                    hangs.Enqueue(hang);
+                    await hang;
+                }
+
                 if (method == "GetInfo") return new PluginInfo { Name = name, Type = type };
                 var status = RegistrationStatus.Parser.ParseFrom(request);
                 log.Enqueue($"{name}: {status.IsRegistered} {status.Error}");

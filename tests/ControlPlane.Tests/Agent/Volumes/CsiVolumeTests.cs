@@ -23,7 +23,7 @@ namespace ControlPlane.Tests.Agent.Volumes;
 public sealed class CsiVolumeTests : IAsyncDisposable
 {
     private const long Bind = 4096;
-    private const string FlushOnSigterm = "cd /tmp/v; trap 'echo flushed > file' TERM; sleep 100 & : > started; wait";
+    private const string FlushOnSigterm = "cd /tmp/v; trap 'echo flushed > file' TERM; sleep 999 & : > started; wait";
 
     private static readonly string Attachment =
         $"volumeattachments/{CsiKinds.AttachmentName(new("d.test", "data"), "n1")}";
@@ -39,6 +39,7 @@ public sealed class CsiVolumeTests : IAsyncDisposable
 
     // Prefixes of calls. A call that hangs has taken effect, and one that is skipped reports success.
     private volatile string _hangs = "none", _fails = "none", _skips = "none";
+    private volatile bool _hasHangEnded;
 
     public CsiVolumeTests() => _agent = NewAgent(null);
 
@@ -76,7 +77,7 @@ public sealed class CsiVolumeTests : IAsyncDisposable
         await StartAsync("attachRequired: false");
         _fails = "Publish";
         _skips = "Unpublish";
-        AddPod("p", "data", "sleep 100");
+        AddPod("p", "data", "sleep 999");
         await _cluster.UntilEventAsync("NodePublishVolume of driver d.test failed with Internal: broken");
         _fails = "none";
         await _agent.UntilAsync("p", "Running");
@@ -95,7 +96,7 @@ public sealed class CsiVolumeTests : IAsyncDisposable
     public async Task A_pod_is_removed_while_its_volume_cannot_be_unstaged_and_the_node_retries()
     {
         await StartAsync("attachRequired: false");
-        AddPod("p", "data", "sleep 100");
+        AddPod("p", "data", "sleep 999");
         await _agent.UntilAsync("p", "Running");
         _fails = "Unstage";
         _cluster.Api.DeletePod("p", 1);
@@ -127,7 +128,7 @@ public sealed class CsiVolumeTests : IAsyncDisposable
     public async Task Another_host_process_does_not_keep_an_unstaged_disk_busy()
     {
         await StartAsync("attachRequired: false");
-        AddPod("p", "data", "sleep 100");
+        AddPod("p", "data", "sleep 999");
         await _agent.UntilAsync("p", "Running");
         var isStaged = $"grep -q {Kubelet}/plugins/ /proc/mounts";
         _cluster.Api.AddPod(
@@ -152,13 +153,14 @@ public sealed class CsiVolumeTests : IAsyncDisposable
         await UntilCalledAsync("Stage stuck", 10);
         AddPod("other", "data", "true");
         await _agent.UntilAsync("other", "Succeeded");
+        Assert.False(_hasHangEnded, "the pod ran only after a hanging call had timed out");
     }
 
     [Fact(Explicit = true)]
     public async Task A_returning_agent_kills_the_pod_of_a_detached_volume_and_stages_again_for_its_successor()
     {
         await StartAsync();
-        AddPod("old", "data", "trap '' TERM; echo $$$$ > /tmp/v/pid; sleep 100", grace: 100);
+        AddPod("old", "data", "trap '' TERM; echo $$$$ > /tmp/v/pid; sleep 999", grace: 999);
         await AttachAsync();
         await _cluster.UntilAsync("po/old", _ => File.Exists($"{_disk}/pid"));
         await _agent.Host.DisposeAsync();
@@ -266,7 +268,7 @@ public sealed class CsiVolumeTests : IAsyncDisposable
     public async Task A_pod_gets_its_volume_again_after_all_mounts_were_lost()
     {
         await StartAsync("attachRequired: false");
-        AddPod("p", "data", "echo run >> /tmp/v/file; exec sleep 100", policy: "Always");
+        AddPod("p", "data", "echo run >> /tmp/v/file; exec sleep 999", policy: "Always");
         await _cluster.UntilAsync("po/p", _ => File.ReadAllText($"{_disk}/file") == "kept\nrun\n");
         await _agent.Host.StopAsync(killPods: true, default);
         Assert.Null(MountTable.FirstBelow(Kubelet));
@@ -279,7 +281,7 @@ public sealed class CsiVolumeTests : IAsyncDisposable
     {
         _capabilities[0] = CsiCapability.MountGroup;
         await StartAsync("attachRequired: false, requiresRepublish: true, fsGroupPolicy: File");
-        AddPod("p", "data", "test `stat -c %g /tmp/v` = 0 && exec sleep 100");
+        AddPod("p", "data", "test `stat -c %g /tmp/v` = 0 && exec sleep 999");
         await _agent.UntilAsync("p", "Running");
         Assert.Equal(("7", ""), (_published!.Access.Mount.GroupId, _published.StagingPath));
         await _driver!.DisposeAsync();
@@ -387,8 +389,15 @@ public sealed class CsiVolumeTests : IAsyncDisposable
         else if (!call.StartsWith(_skips)) MountTable.UnmountBelow(volume.Path);
 
         _calls.Enqueue(call);
-        if (call.StartsWith(_hangs)) await new TaskCompletionSource().Task.WaitAsync(aborted);
-        return new CsiEmpty();
+        if (!call.StartsWith(_hangs)) return new CsiEmpty();
+        try
+        {
+            return await new TaskCompletionSource<CsiEmpty>().Task.WaitAsync(aborted);
+        }
+        finally
+        {
+            _hasHangEnded = true;
+        }
 
         static void Mount(string source, string target)
         {
