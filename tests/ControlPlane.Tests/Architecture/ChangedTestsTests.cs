@@ -16,6 +16,7 @@ public sealed class ChangedTestsTests
     {
         var tests = Path.Combine(Repository.Root, "tests/ControlPlane.Conformance", words[0]);
         Assert.True(Directory.Exists(tests) || File.Exists($"{tests}.cs"), $"{words[0]} is no directory or class");
+        if (File.Exists($"{tests}.cs")) Assert.DoesNotContain("""("Runs", "Alone")""", File.ReadAllText($"{tests}.cs"));
         Assert.NotEmpty(words[1..]);
         Assert.DoesNotContain(words[1..], path => !Path.Exists(Path.Combine(Repository.Root, path)));
     });
@@ -34,11 +35,12 @@ public sealed class ChangedTestsTests
     [InlineData("src/ControlPlane.B/New.cs", "Conformance.Work.OneTests")]
     [InlineData("tests/ControlPlane.Conformance/Work/OneTests.Topic.cs", "Conformance.Work.OneTests")]
     [InlineData("tests/ControlPlane.Conformance/Work/Rig.cs", "Conformance.Work.*")]
+    [InlineData("tests/ControlPlane.Conformance/Kubectl.cs", "Conformance.Clients.*")]
     public async Task A_changed_file_selects_its_tests(string file, string expected)
     {
         using var scratch = new Scratch();
         var result = await BinaryProcess.RunAsync("bash", scratch.DirectoryPath, null, ["-ec", """
-            git init -q; mkdir -p .ci tests/ControlPlane.{Conformance/Work,Tests/A/Jobs} "$(dirname "$1")"
+            git init -q; mkdir -p .ci tests/ControlPlane.{Conformance/{Clients,Work},Tests/A/Jobs} "$(dirname "$1")"
             cp "$0"/{changed-tests,common.sh} .ci
             printf '# A comment\nWork src/ControlPlane.A/Jobs\nWork/OneTests src/none src/ControlPlane.B\n' >.ci/covers
             git add .; git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm first
