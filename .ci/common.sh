@@ -13,8 +13,8 @@ commit_of() { # REV
 
 # Prints the files that differ from the commit, including untracked ones, and both names of a renamed one.
 changed_files() { # COMMIT PATH...
-  git diff --name-only --no-renames "$1" -- "${@:2}"
-  git ls-files --others --exclude-standard -- "${@:2}"
+  git -c core.quotePath=false diff --name-only --no-renames "$1" -- "${@:2}"
+  git -c core.quotePath=false ls-files --others --exclude-standard -- "${@:2}"
 }
 
 install_tools() { .ci/install "$tools"; }

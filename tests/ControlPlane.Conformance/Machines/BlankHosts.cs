@@ -21,6 +21,9 @@ internal sealed class BlankHosts : IAsyncDisposable
     public async Task StartAsync(int count)
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can make networks and run images");
+
+        // Longer than the timeout of a deploy, so that the command reports its own error.
+        TestTimeout.RaiseTo(TimeSpan.FromMinutes(6));
         foreach (var program in (string[])["ip", "iptables-nft", "nft", "curl"])
         {
             Assert.SkipWhen(TestImage.FindBinary(program) is null, $"{program} is not installed");

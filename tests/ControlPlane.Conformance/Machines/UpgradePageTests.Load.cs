@@ -50,7 +50,7 @@ public sealed partial class UpgradePageTests
         await UntilAsync(Visitor, "cat stop", "stopped");
     }
 
-    // One Job runs at a time, for as many seconds as the visitor's file has, so the backlog outlasts the budget.
+    // One Job runs at a time, for as many seconds as the visitor's file has, so the backlog outlasts the test.
     private async Task StartBacklogAsync()
     {
         await Hosts.OkAsync(Visitor, """
@@ -64,7 +64,7 @@ public sealed partial class UpgradePageTests
             {apiVersion: v1, kind: Namespace, metadata: {name: batch, labels: {controlplane.dev/queue: batch}}}
             """);
         await RunAsync("controlplane user add alice --role edit --namespace batch");
-        await SubmitJobsAsync(70);
+        await SubmitJobsAsync(140);
     }
 
     private async Task SubmitJobsAsync(int count)

@@ -1,5 +1,3 @@
-using ControlPlane.Harness;
-
 namespace ControlPlane.Tests.Fuzzing;
 
 /// <summary>Feeds mutated inputs to our own parsers. Set <c>PROPERTY_SEED</c> to try other inputs.</summary>
@@ -7,6 +5,9 @@ public sealed class ParserFuzzTests
 {
     private const long AllocatedBytesMax = 256 << 20;
     private const int ShownBytesMax = 4096;
+
+    // A bound on the cost of one small input, not a wait: it catches a parser that is quadratic or worse.
+    private static readonly TimeSpan HangTimeout = TimeSpan.FromSeconds(20);
 
     public static TheoryData<string> Parsers => ["tar", "dns", "protobuf", "crd", "cel", "spdy", "proxy", "yaml"];
 
@@ -31,7 +32,7 @@ public sealed class ParserFuzzTests
         var current = target.Samples[0];
         var worker = new Thread(Run) { IsBackground = true };
         worker.Start();
-        for (var before = current; !worker.Join(TestTimeout.Value); before = current)
+        for (var before = current; !worker.Join(HangTimeout); before = current)
         {
             Assert.False(ReferenceEquals(before, Volatile.Read(ref current)), $"hangs on {Show(before)}");
         }
