@@ -1,11 +1,16 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Linux;
 
 /// <summary>Reads what an archive needs from a descriptor. Strings are Latin-1, one character per byte.</summary>
 internal static partial class OpenFiles
 {
+    // F_OFD_SETLK, F_RDLCK and F_UNLCK.
+    private const int SetOpenFileLock = 37;
+    private const short ReadLock = 0, NoLock = 2;
+
     /// <param name="link">Opened with <c>O_PATH | O_NOFOLLOW</c>.</param>
     public static string TargetOf(int link)
     {
@@ -37,6 +42,37 @@ internal static partial class OpenFiles
         return Marshal.GetLastPInvokeError() == errPastEnd ? null : throw Failure("find a file's holes");
     }
 
+    /// <summary>Fills a buffer from an offset, with zeros past the end of the file.</summary>
+    public static void ReadPadded(SafeFileHandle file, Span<byte> buffer, long offset)
+    {
+        var filled = 0;
+        while (filled < buffer.Length)
+        {
+            var count = RandomAccess.Read(file, buffer[filled..], offset + filled);
+            if (count == 0) break;
+            filled += count;
+        }
+
+        buffer[filled..].Clear();
+    }
+
+    /// <summary>
+    /// Takes a read lock on a range of bytes without waiting. It conflicts with the POSIX write locks of all processes,
+    /// and lasts until <see cref="Unlock"/>, or until this descriptor is closed.
+    /// </summary>
+    public static bool TryLockShared(SafeHandle file, long offset, long length)
+    {
+        var range = new LockedRange { Type = ReadLock, Start = offset, Length = length };
+        return SetLock(file, SetOpenFileLock, ref range) == 0;
+    }
+
+    /// <summary>Releases all locks of <see cref="TryLockShared"/>.</summary>
+    public static void Unlock(SafeHandle file)
+    {
+        var all = new LockedRange { Type = NoLock };
+        if (SetLock(file, SetOpenFileLock, ref all) != 0) throw Failure("unlock a file");
+    }
+
     private static IOException Failure(string what) => new($"{what}: {Marshal.GetLastPInvokeErrorMessage()}");
 
     [LibraryImport("libc", EntryPoint = "readlinkat", SetLastError = true)]
@@ -50,4 +86,18 @@ internal static partial class OpenFiles
 
     [LibraryImport("libc", EntryPoint = "lseek", SetLastError = true)]
     private static partial long Seek(int file, long offset, int origin);
+
+    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    private static partial int SetLock(SafeHandle file, int command, ref LockedRange range);
+
+    // struct flock.
+    [StructLayout(LayoutKind.Sequential)]
+    private struct LockedRange
+    {
+        public short Type;
+        public short Whence;
+        public long Start;
+        public long Length;
+        public int ProcessId;
+    }
 }

@@ -27,9 +27,12 @@ internal sealed class VolumeArchiver
     private readonly IncrementalHash _digest;
     private readonly Action<int> _onRead;
     private readonly MissedFiles? _missed;
+    private readonly string? _staging;
 
-    private VolumeArchiver(Stream archive, IncrementalHash digest, Action<int> onRead, MissedFiles? missed)
+    private VolumeArchiver(
+        Stream archive, IncrementalHash digest, Action<int> onRead, MissedFiles? missed, string? staging)
     {
+        _staging = staging;
         _archive = archive;
         _headers = new(archive);
         _digest = digest;
@@ -41,12 +44,13 @@ internal sealed class VolumeArchiver
     /// <param name="onRead">Called with each increment of the progress, and may throw to cancel.</param>
     /// <param name="root">Lends its owner, mode and attributes to the top directory, which will replace it.</param>
     /// <param name="missed">Receives what changed in a way that the archive does not reflect.</param>
+    /// <param name="staging">With <paramref name="missed"/>, a directory for snapshots of SQLite databases.</param>
     /// <returns>A digest of the names, types, links and contents, which is the same on any file system.</returns>
-    public static string Write(
-        string directory, Stream archive, Action<int> onRead, string? root = null, MissedFiles? missed = null)
+    public static string Write(string directory, Stream archive, Action<int> onRead, string? root = null,
+        MissedFiles? missed = null, string? staging = null)
     {
         using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        var archiver = new VolumeArchiver(archive, digest, onRead, missed);
+        var archiver = new VolumeArchiver(archive, digest, onRead, missed, staging);
         using var content = Own(FileSyscalls.Open(directory, FileSyscalls.PathOnly), ".");
         archiver.Add(FileSyscalls.Open(root ?? directory, FileSyscalls.PathOnly), ".", depth: 0);
         archiver.AddEntries((int)content.DangerousGetHandle(), ".", depth: 0);
@@ -73,7 +77,8 @@ internal sealed class VolumeArchiver
         return directory;
     }
 
-    private void Add(int descriptor, string path, int depth)
+    /// <param name="copy">Has the content of a regular file, if that is not to be read from the descriptor.</param>
+    private void Add(int descriptor, string path, int depth, SafeFileHandle? copy = null)
     {
         using var owned = Own(descriptor, path);
         _onRead(0);
@@ -113,7 +118,8 @@ internal sealed class VolumeArchiver
                 Begin(entry with { Kind = LayerEntryKind.HardLink, Target = _hardLinks[identity] });
                 break;
             case FileStatus.RegularType:
-                AddFile(descriptor, entry with { SizeBytes = status.SizeBytes }, status);
+                var sizeBytes = copy is null ? status.SizeBytes : RandomAccess.GetLength(copy);
+                AddFile(descriptor, entry with { SizeBytes = sizeBytes }, status, copy);
                 break;
             case FileStatus.DirectoryType:
                 AddDirectory(descriptor, entry with { Kind = LayerEntryKind.Directory }, depth);
@@ -130,21 +136,51 @@ internal sealed class VolumeArchiver
 
     private void AddEntries(int descriptor, string path, int depth)
     {
-        foreach (var name in RecursiveDelete.NamesIn(descriptor).Distinct().Order(StringComparer.Ordinal))
+        var pending = new SortedSet<string>(RecursiveDelete.NamesIn(descriptor), StringComparer.Ordinal);
+        using var databases = _staging is null || _missed is null ? null
+            : new DirectoryDatabases(descriptor, path, _staging, _missed, () => _onRead(0));
+        while (pending.Min is { } name)
         {
+            pending.Remove(name);
+            pending.UnionWith(databases?.Stage(name) ?? []);
+            if (databases is not null && databases.TryDetach(name, out var staged))
+            {
+                using (staged) AddStaged(descriptor, name, staged, $"{path}/{name}", depth + 1);
+                continue;
+            }
+
+            // A file that is gone was deleted, or else MissedFiles.AddMoved finds it.
             var inner = FileSyscalls.OpenAt(descriptor, name, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
-            if (inner == -Native.ErrNoSuchFile) _missed?.Add($"{path}/{name}", "vanished");
-            else Add(inner, $"{path}/{name}", depth + 1);
+            if (inner != -Native.ErrNoSuchFile) Add(inner, $"{path}/{name}", depth + 1);
         }
+
+        databases?.Finish();
     }
 
-    private void AddFile(int descriptor, LayerEntry entry, FileStatus before)
+    private void AddStaged(int parent, string name, StagedFile? staged, string path, int depth)
     {
-        using var file = Reopen(descriptor, ref entry);
+        if (staged is not null)
+        {
+            var original = $"/proc/self/fd/{staged.Original.DangerousGetHandle()}";
+            Add(FileSyscalls.Open(original, FileSyscalls.PathOnly), path, depth, staged.Copy);
+            return;
+        }
+
+        // A regular file of that name is a later journal. Anything else only shares the name.
+        var other = FileSyscalls.OpenAt(parent, name, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
+        if (other < 0) return;
+        if (FileSyscalls.StatusOf(other, "") is { Type: FileStatus.RegularType }) _ = Native.Close(other);
+        else Add(other, path, depth);
+    }
+
+    private void AddFile(int descriptor, LayerEntry entry, FileStatus before, SafeFileHandle? copy)
+    {
+        using var original = Reopen(descriptor, ref entry);
+        var file = copy ?? original;
         var segments = SegmentsOf(file, entry);
         var isSparse = segments.Sum(segment => segment.Length) < entry.SizeBytes;
         Begin(isSparse ? entry with { Segments = [.. segments, new(entry.SizeBytes, 0)] } : entry);
-        using var second = _missed is null ? null : _digest.Clone();
+        using var second = _missed is null || copy is not null ? null : _digest.Clone();
         Read(file, segments, _digest, _archive, _onRead);
         if (second is null || FileSyscalls.StatusOf(descriptor, "") is not { } after) return;
         if ((after.SizeBytes, after.Modified) == (before.SizeBytes, before.Modified)) return;
@@ -167,14 +203,9 @@ internal sealed class VolumeArchiver
             for (var offset = start; offset < start + length; offset += _buffer.Length)
             {
                 var chunk = _buffer.AsSpan(0, (int)Math.Min(_buffer.Length, start + length - offset));
-                var filled = 0;
-                while (RandomAccess.Read(file, chunk[filled..], offset + filled) is > 0 and var count)
-                {
-                    filled += count;
-                }
 
                 // The header has promised the size, so pad a file that has shrunk since, as tar does.
-                chunk[filled..].Clear();
+                OpenFiles.ReadPadded(file, chunk, offset);
                 Hash(digest, chunk, offset);
                 output.Write(chunk);
                 onRead(chunk.Length);

@@ -69,7 +69,8 @@ internal sealed class VolumeTransfers(
                 _ when directories.StalenessOf(volume) is { } staleness => throw new IOException(staleness),
                 _ when !Directory.Exists(path) => throw new IOException(
                     $"the directory {path} does not exist; start a pod that mounts the claim, or restore a backup"),
-                TransferSocket.Export => await ExportAsync(session, path, request.VolumeSubPath ?? "."),
+                TransferSocket.Export =>
+                    await ExportAsync(session, path, request.VolumeSubPath ?? ".", directories.Root),
                 TransferSocket.Digest => await DigestAsync(session, path),
                 _ => throw new IOException($"unknown operation {request.VolumeOperation}; upgrade the agent"),
             };
@@ -105,7 +106,8 @@ internal sealed class VolumeTransfers(
         }
     }
 
-    private static async Task<string> ExportAsync(Session session, string volume, string subPath)
+    private static async Task<string> ExportAsync(
+        Session session, string volume, string subPath, string? staging = null)
     {
         using var directory = VolumeArchiver.OpenBelow(volume, subPath);
         var path = $"/proc/self/fd/{directory.DangerousGetHandle()}";
@@ -114,7 +116,7 @@ internal sealed class VolumeTransfers(
         {
             session.TotalBytes = DiskUsage.Of(path);
             using var gzip = new GZipStream(output, CompressionLevel.Fastest, leaveOpen: true);
-            return VolumeArchiver.Write(path, gzip, session.Advance, root: volume, session.Missed);
+            return VolumeArchiver.Write(path, gzip, session.Advance, root: volume, session.Missed, staging);
         }), input => session.Channel.SendArchiveAsync(input, session.Stop));
         return digest;
     }

@@ -77,11 +77,12 @@ public sealed class VolumeArchiverTests : IDisposable
     [Theory]
     [InlineData("mv new/1 cur", "./cur/1 moved")]
     [InlineData("mkdir cur/more; mv new/1 cur/more", "./cur/more/1 moved")]
-    [InlineData("mv old renamed", "./old vanished, ./renamed moved")]
+    [InlineData("mv old renamed", "./renamed moved")]
     [InlineData("truncate -s 9 journal", "./journal shrank")]
     [InlineData("echo x | dd of=journal conv=notrunc", "./journal changed")]
     [InlineData("echo x | dd of=journal conv=notrunc; echo more >>journal", "./journal changed")]
-    [InlineData("mv new/* cur; rm -r old", "./old vanished, ./cur/N moved, ./cur/N moved, and 2 more changed")]
+    [InlineData("mv new/* cur; rm -r old", "./cur/N moved, ./cur/N moved, ./cur/N moved, and 1 more changed")]
+    [InlineData("rm -r old new/1", null)]
     [InlineData("echo more >>journal", null)]
     [InlineData("mv cur/0 new; touch cur/added; echo 2 >next; mv next journal", null)]
     public async Task A_copy_reports_what_it_has_missed(string script, string? expected)
@@ -175,7 +176,7 @@ public sealed class VolumeArchiverTests : IDisposable
         using var top = VolumeArchiver.OpenBelow(_scratch["a"], subPath);
         var missed = new MissedFiles();
         var path = $"/proc/self/fd/{top.DangerousGetHandle()}";
-        var digest = VolumeArchiver.Write(path, archive, onRead, _scratch["a"], missed);
+        var digest = VolumeArchiver.Write(path, archive, onRead, _scratch["a"], missed, _scratch.DirectoryPath);
         _missed = missed.Summary;
         archive.Position = 0;
         using var writer = new LayerWriter(_scratch["b"]) { IsVolume = true, CapacityBytes = capacityBytes };

@@ -1,0 +1,171 @@
+using ControlPlane.Agent.Linux;
+using Microsoft.Win32.SafeHandles;
+
+namespace ControlPlane.Agent.Transfers;
+
+/// <summary>
+/// Copies a SQLite database and its journals as of one moment, by taking the file locks of a reader (ADR 248). It
+/// interprets no more of them than a signature and one flag. Blocks its thread.
+/// </summary>
+/// <param name="parent">The directory's descriptor.</param>
+/// <param name="staging">See <see cref="StagedFile.Open"/>.</param>
+/// <param name="onProgress">May throw to cancel.</param>
+internal sealed class SqliteSnapshot(int parent, string name, string staging, Action onProgress) : IDisposable
+{
+    private const int PageBytesMin = 512, LockedRoundsMax = 4;
+    private const string IndexSuffix = "-shm";
+
+    // In the database, the range of the lock SHARED. It keeps a writer with a rollback journal from committing, and
+    // the last connection from deleting the WAL.
+    private const long SharedOffset = 0x4000_0002, SharedLength = 510;
+
+    // In the WAL's index, the read locks 0 and 1. The first prevents a checkpoint, and the second a restart of the WAL.
+    private const long ReadLocksOffset = 123, ReadLocksLength = 2;
+
+    // Both journals have a random number within this many bytes, which changes whenever they start over.
+    private const int JournalHeaderBytes = 32;
+
+    private const int WriteVersionOffset = 18, WalVersion = 2;
+
+    private static readonly string[] Suffixes = ["", "-journal", "-wal", IndexSuffix];
+
+    // The usual drivers let a write wait for 5 s.
+    private static readonly TimeSpan WritersWaitMax = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan LockTimeout = TimeSpan.FromSeconds(3);
+
+    private readonly TimeProvider _time = TimeProvider.System;
+    private readonly Dictionary<string, StagedFile?> _files = [];
+
+    private enum Outcome
+    {
+        Consistent,
+        Changed,
+        TooSlow,
+    }
+
+    /// <summary>The database's name and those of its journals, whether or not they exist.</summary>
+    public IEnumerable<string> Names => Suffixes.Select(suffix => name + suffix);
+
+    public static bool IsDatabase(int parent, string name)
+    {
+        var status = FileSyscalls.StatusOf(parent, name);
+        if (status is not { Type: FileStatus.RegularType, SizeBytes: > 0 and var size }) return false;
+        if (size % PageBytesMin != 0) return false;
+        using var file = StagedFile.OpenRegular(parent, name);
+        return file is not null && HeaderOf(file).AsSpan().StartsWith("SQLite format 3\0"u8);
+    }
+
+    /// <summary>Returns a value that changes with each write to the database or a journal.</summary>
+    public List<FileStatus?> ReadStatuses() => [.. Names.Select(StatusOf)];
+
+    /// <summary>Returns false if the copies are of different moments. They can be archived regardless.</summary>
+    public bool TryTake()
+    {
+        if (StagedFile.Open(parent, name, staging) is not { } database) return true;
+        _files[name] = database;
+
+        // This round does most of the work, so that the locks are held only for a comparison.
+        if (TryCopyIdle(database)) return true;
+        for (var round = 0; round < LockedRoundsMax; round++)
+        {
+            // An app with locking_mode=EXCLUSIVE never lets a reader in.
+            if (!TryLock(database.Original, SharedOffset, SharedLength)) return TryCopyIdle(database);
+            try
+            {
+                var outcome = CopyLocked(database);
+                if (outcome != Outcome.Changed) return outcome == Outcome.Consistent;
+            }
+            finally
+            {
+                OpenFiles.Unlock(database.Original);
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Hands a file over to the caller, who disposes it. Null if it did not exist at that moment.</summary>
+    public StagedFile? Detach(string file) => _files.Remove(file, out var staged) ? staged : null;
+
+    public void Dispose()
+    {
+        foreach (var file in _files.Values) file?.Dispose();
+    }
+
+    private static byte[] HeaderOf(SafeFileHandle file)
+    {
+        var header = new byte[JournalHeaderBytes];
+        OpenFiles.ReadPadded(file, header, 0);
+        return header;
+    }
+
+    private FileStatus? StatusOf(string file) =>
+        FileSyscalls.StatusOf(parent, file) is { } status ? status with { AllocatedBytes = 0 } : null;
+
+    private bool TryCopyIdle(StagedFile database)
+    {
+        // Modification times advance in ticks, so only an old one proves that no write has followed it.
+        var idleSince = _time.GetUtcNow().ToUnixTimeSeconds() - 1;
+        var before = ReadStatuses();
+        database.TryUpdate(Continue);
+        CopyJournals(Continue);
+        return before.TrueForAll(status => !(status?.Modified.Seconds >= idleSince))
+            && before.SequenceEqual(ReadStatuses());
+    }
+
+    private Outcome CopyLocked(StagedFile database)
+    {
+        var lockedAt = _time.GetTimestamp();
+        using var index = StagedFile.OpenRegular(parent, name + IndexSuffix);
+        if (index is not null && !TryLock(index, ReadLocksOffset, ReadLocksLength)) return Outcome.Changed;
+        var blocksWriters = HeaderOf(database.Original)[WriteVersionOffset] != WalVersion;
+        var before = StatusOf(name);
+        if (!database.TryUpdate(MayHoldLock)) return Outcome.TooSlow;
+        var areJournalsWhole = CopyJournals(MayHoldLock);
+
+        // A connection that has created the index meanwhile was free to checkpoint.
+        var hasNewIndex = index is null && _files[name + IndexSuffix] is not null;
+        return areJournalsWhole && !hasNewIndex && before == StatusOf(name) ? Outcome.Consistent : Outcome.Changed;
+
+        bool MayHoldLock() => Continue() && !(blocksWriters && _time.GetElapsedTime(lockedAt) > WritersWaitMax);
+    }
+
+    // A journal only grows while its header stays, and SQLite ignores an incomplete end. It rebuilds the index.
+    private bool CopyJournals(Func<bool> mayContinue)
+    {
+        var isWhole = true;
+        foreach (var file in Names.Skip(1))
+        {
+            Detach(file)?.Dispose();
+            var journal = StagedFile.Open(parent, file, staging);
+            _files[file] = journal;
+            if (journal is null) continue;
+            var header = HeaderOf(journal.Original);
+            isWhole &= journal.TryUpdate(mayContinue);
+            if (file != name + IndexSuffix) isWhole &= header.AsSpan().SequenceEqual(HeaderOf(journal.Original));
+        }
+
+        return isWhole;
+    }
+
+    // Like SQLite, it polls: a blocking call could be neither canceled nor bounded.
+    private bool TryLock(SafeFileHandle file, long offset, long length)
+    {
+        var started = _time.GetTimestamp();
+        while (!OpenFiles.TryLockShared(file, offset, length))
+        {
+            onProgress();
+            if (_time.GetElapsedTime(started) > LockTimeout) return false;
+            Thread.Sleep(1);
+        }
+
+        return true;
+    }
+
+    private bool Continue()
+    {
+        onProgress();
+        return true;
+    }
+}
