@@ -159,7 +159,7 @@ internal sealed class HostAgentBuilder(
             options.UsageInterval, options.FreeMinBytes.Memory, tasks, _time, _logger));
         components.Add(new RevocableReporter(_client, name, reclaim.ReadOffer, tasks, _time, _logger));
         components.Add(
-            new EvictionManager(runner, meter, retention, _data, options.FreeMinBytes, tasks, _time, _logger));
+            new EvictionManager(runner, meter, retention, _data, options.FreeMinBytes, _client, tasks, _time, _logger));
         components.Add(new StorageLimitMonitor(runner, runtime, _data, _time, tasks) { Results = Results });
         components.Add(
             new VolumeRefresher(runner, _client, _data, host.Sources, host.Info.Read, host.Journal, tasks, _time));

@@ -30,6 +30,7 @@ internal static class LogFiles
     public static void Delete(string stem)
     {
         foreach (var extension in Enumerable.Reverse(Extensions)) RecursiveDelete.Delete(stem + extension);
+        RecursiveDelete.Delete(stem + LogRotator.AllowanceExtension);
     }
 
     /// <param name="lastAt">The time of the log's last line. Earlier times are raised, since readers bisect.</param>

@@ -23,6 +23,12 @@ internal sealed class LogRetention(HistoryStore store, RetentionPolicy policy, s
     // Just above DiskPressure, and below the level at which unused images go.
     private const double FreeFractionMin = 0.12;
 
+    // Below this, running logs return to the usual limit, before any image or retained log is deleted.
+    private const double RoomFraction = 0.15;
+
+    // Half of that limit.
+    private const long BusyBytesMin = 32 << 20;
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
     // False until the API responds, so that the runs that ended with a reboot are retained.
@@ -110,9 +116,29 @@ internal sealed class LogRetention(HistoryStore store, RetentionPolicy policy, s
     {
         var expired = _isDisabled ? store.All() : policy.Expired(store.All(), time.GetUtcNow());
         tasks.ForEach(TaskName, expired, log => log.Id, store.Delete);
-        tasks.ForEach(TaskName, policy.Excess(store.All()), log => log.Id, store.Evict);
         var disk = new DriveInfo(data);
+        var running = ExtendBusyLogs(hasRoom: !_isDisabled && disk.AvailableFreeSpace > disk.TotalSize * RoomFraction);
+        var excess = policy.Excess([.. store.All(), .. running]).Except(running);
+        tasks.ForEach(TaskName, excess, log => log.Id, store.Evict);
         TryReclaim(() => disk.AvailableFreeSpace < disk.TotalSize * FreeFractionMin || Inodes.Of(data).AreLow);
+    }
+
+    // Returns the logs that have an allowance. They count against their namespace's share, as its newest.
+    private List<StoredLog> ExtendBusyLogs(bool hasRoom)
+    {
+        // A log counts as ephemeral storage, so a longer one would get a pod with such a limit evicted.
+        var busy = Runs().Where(run => !run.HasEnded && LogFiles.SizeOf(run.Stem) > BusyBytesMin)
+            .Where(run => !PodTotals.Limits(run.Pod.Spec).ContainsKey("ephemeral-storage")).ToList();
+        var extended = new List<StoredLog>();
+        tasks.ForEach(TaskName, busy, run => run.Id, run =>
+        {
+            var namespaceCount = busy.Count(other => other.Pod.Metadata.Namespace == run.Pod.Metadata.Namespace);
+            var allowanceBytes = hasRoom ? policy.AllowanceFor(namespaceCount, busy.Count) : 0;
+            LogRotator.SetAllowance(run.Stem, allowanceBytes);
+            var log = run.Describe();
+            extended.Add(log with { To = time.GetUtcNow(), SizeBytes = Math.Min(log.SizeBytes, allowanceBytes) });
+        });
+        return extended;
     }
 
     private async Task FollowClusterAsync(CancellationToken cancellationToken)

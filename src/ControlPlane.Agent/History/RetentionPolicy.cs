@@ -19,6 +19,13 @@ internal sealed record RetentionPolicy(TimeSpan AgeMax, long SizeMaxBytes)
 
     public static long DefaultSizeFor(long diskBytes) => Math.Min(2L << 30, diskBytes / 20);
 
+    /// <summary>
+    /// Returns the size that each busy, running log may reach. A tenth stays free, or the first other log to end would
+    /// displace the whole of it.
+    /// </summary>
+    public long AllowanceFor(int namespaceCount, int nodeCount) =>
+        Math.Min(ShareBytes / namespaceCount, SizeMaxBytes / nodeCount) / 10 * 9;
+
     public IEnumerable<StoredLog> Expired(IReadOnlyList<StoredLog> logs, DateTimeOffset now)
     {
         var surplus = logs.Where(log => log.IsTombstone).GroupBy(log => log.Namespace)

@@ -21,7 +21,20 @@ internal sealed class LogRotator(TaskSupervisor tasks, TimeProvider time, long s
     /// </summary>
     public const int DropSizeBytes = 1 << 20;
 
+    /// <summary>The length of this file is the number of blocks that a log may keep, if that is more.</summary>
+    public const string AllowanceExtension = ".allowance";
+
     private readonly ConcurrentDictionary<string, TrackedLog> _logs = new();
+
+    /// <summary>Raises the limit of a running container's log, or with 0 returns it to the usual one.</summary>
+    public static void SetAllowance(string stem, long sizeBytes)
+    {
+        var path = stem + AllowanceExtension;
+        if (sizeBytes == 0 && !File.Exists(path)) return;
+        using var file = new FileStream(
+            path, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
+        file.SetLength(sizeBytes / DropSizeBytes);
+    }
 
     /// <summary>Starts tracking a log.</summary>
     public void Add(string stem) => _logs[stem] = new(stem);
@@ -82,7 +95,9 @@ internal sealed class LogRotator(TaskSupervisor tasks, TimeProvider time, long s
         using var chunks = ChunkIndex.Open(tracked.Stem);
         var floorPath = tracked.Stem + ".floor";
         var dropped = File.Exists(floorPath) ? new FileInfo(floorPath).Length : 0;
-        var wanted = Math.Max(length - sizeMaxBytes + DropSizeBytes - 1, chunks?.OffsetWithin(sizeMaxBytes) ?? 0)
+        var allowance = new FileInfo(tracked.Stem + AllowanceExtension);
+        var limitBytes = Math.Max(sizeMaxBytes, allowance.Exists ? allowance.Length * DropSizeBytes : 0);
+        var wanted = Math.Max(length - limitBytes + DropSizeBytes - 1, chunks?.OffsetWithin(limitBytes) ?? 0)
             / DropSizeBytes;
         if (wanted <= dropped) return;
 

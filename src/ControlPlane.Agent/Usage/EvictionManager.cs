@@ -2,8 +2,11 @@ using ControlPlane.Agent.History;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Client.Informers;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
@@ -14,10 +17,11 @@ namespace ControlPlane.Agent.Usage;
 /// and the agent.
 /// </summary>
 /// <param name="data">The agent's data directory.</param>
+/// <param name="client">Only for the cluster's settings. An outage keeps the last ones.</param>
 /// <param name="freeMinBytes">The eviction thresholds.</param>
 internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRetention logs, string data,
-    (long Memory, long Disk) freeMinBytes, TaskSupervisor tasks, TimeProvider time, ILogger logger)
-    : IAgentComponent
+    (long Memory, long Disk) freeMinBytes, IResourceClient client, TaskSupervisor tasks, TimeProvider time,
+    ILogger logger) : IAgentComponent
 {
     private const string TaskName = "eviction";
 
@@ -36,6 +40,8 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRe
     // Choosing a victim reads every process of the host, so a search that found none is not repeated at once.
     private static readonly TimeSpan SearchInterval = TimeSpan.FromMilliseconds(500);
 
+    private volatile ClusterSettings? _settings;
+
     // The previous victim has not released its resources yet.
     private bool IsEvicting => runner.Actors.Any(actor => actor.State is { IsEvicted: true, IsOver: false });
 
@@ -45,12 +51,40 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRe
         tasks.Every(TaskName, IntervalMax, CheckDisk);
     }
 
+    public Task ServeAsync(CancellationToken stopping)
+    {
+        tasks.Run("eviction-settings", FollowSettingsAsync);
+        return Task.CompletedTask;
+    }
+
+    /// <summary>Returns a pod's place among the victims of its priority. The lowest is evicted first.</summary>
+    internal static int RankOf(Pod pod, ClusterSettings? settings)
+    {
+        if (settings?.IsEnabled(ClusterFeature.EvictionOrder) != true) return 0;
+
+        // A build has a claim too, for its cache.
+        if (pod.Spec.RestartPolicy is "Never" or "OnFailure") return 0;
+        return pod.Spec.Volumes.Any(volume => volume.PersistentVolumeClaim is not null) ? 2 : 1;
+    }
+
     /// <summary>
     /// Returns the time in which a growing pod could use up the spare memory. The eviction must come first: once the
     /// memory is gone, every process of the host stalls for seconds, until the OOM killer acts.
     /// </summary>
     internal static TimeSpan IntervalFor(long spareBytes) => Saturating.Seconds(
         Math.Clamp(spareBytes / GrowthBytesPerSecond, IntervalMin.TotalSeconds, IntervalMax.TotalSeconds));
+
+    private async Task FollowSettingsAsync(CancellationToken cancellationToken)
+    {
+        await using var informers = new InformerGroup(client, time);
+        var switches = informers.WatchSettings();
+        await informers.WhenSynced(cancellationToken);
+        while (true)
+        {
+            _settings = switches.Settings();
+            await informers.WaitAsync(TimeSpan.FromMinutes(1), cancellationToken);
+        }
+    }
 
     private async Task WatchMemoryAsync(CancellationToken cancellationToken)
     {
@@ -112,7 +146,7 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRe
     private long VolumeBytesOf(string uid) =>
         runner.Find(uid) is { } actor ? new PodMemory(data, actor.Pod).VolumeBytes : 0;
 
-    // Among pods that exceed their request, pick the lowest priority, then the largest excess.
+    // Among pods that exceed their request, pick the lowest priority, then the lowest rank, then the largest excess.
     private void Evict(string resource, StopCause cause, Func<string, long> usedBytes)
     {
         var excesses = new List<(PodActor Actor, long Bytes)>();
@@ -120,8 +154,9 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRe
         tasks.ForEach(TaskName, running, actor => actor.Description, actor => excesses.Add((actor, usedBytes(actor.Uid)
             - (PodTotals.Requests(actor.Pod.Spec).TryGetValue(resource, out var requested) ? requested.Value : 0))));
         var (victim, excessBytes) = excesses.Where(excess => excess.Bytes >= ExcessMinBytes)
-            .OrderBy(excess => excess.Actor.Pod.Spec.Priority ?? 0).ThenByDescending(excess => excess.Bytes)
-            .FirstOrDefault();
+            .OrderBy(excess => excess.Actor.Pod.Spec.Priority ?? 0)
+            .ThenBy(excess => RankOf(excess.Actor.Pod, _settings))
+            .ThenByDescending(excess => excess.Bytes).FirstOrDefault();
         if (victim is null) return;
         logger.LogWarning("low on {Resource}: evicting pod {Namespace}/{Name}, {Size} MiB over its request",
             resource, victim.Pod.Metadata.Namespace, victim.Pod.Metadata.Name, excessBytes >> 20);

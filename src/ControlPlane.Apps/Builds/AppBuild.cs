@@ -128,6 +128,9 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         var spec = pod.ObjectOrNew("spec");
         var container = pod.Items("spec", "containers").Single();
 
+        // Otherwise it gets its queue's default. The pull of the image and the command each have the timeout.
+        spec["activeDeadlineSeconds"] = (long)Math.Min(Math.Ceiling(2 * lifetime.TotalSeconds), int.MaxValue);
+
         // A build runs the install scripts of third parties. It gets no token, and only the config that it lists.
         spec["automountServiceAccountToken"] = false;
         spec["enableServiceLinks"] = false;
@@ -165,7 +168,10 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         if (Quantity.Parse(size) == Quantity.Zero) return null;
         try
         {
-            await store.ClaimAsync(name, size, stop);
+            var claim = await store.ClaimAsync(name, size, stop);
+
+            // The script bounds the cache, so a claim that cannot shrink needs no warning.
+            await store.ResizeAsync(claim, size, stop);
         }
         catch (ApiException race) when (race.Status.Code == 409)
         {

@@ -144,6 +144,7 @@ internal sealed class MemberPreflight(ReleaseContext context, DatabaseObjects da
         spec.Remove("volumes");
         spec["containers"] = new JsonArray(container);
         spec["restartPolicy"] = "Never";
+        spec["activeDeadlineSeconds"] = Math.Min(2 * lifetimeSeconds, int.MaxValue);
         spec["terminationGracePeriodSeconds"] = 0;
         foreach (var name in (string[])["data", "tmp"])
         {

@@ -16,6 +16,7 @@ using ControlPlane.Apps.Sources;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
 using ControlPlane.Images;
+using ControlPlane.Images.Publishing;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Deploying;
@@ -80,6 +81,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         await DatabaseProvisioner.ValidateAsync(store, app, null, stop);
         if (isDryRun)
         {
+            await WarnOfLostFilesAsync(store, app, plan, files, image: null, stop);
             Print(new([.. app.NewObjects(timeout)]), request.OutputFormat);
             return;
         }
@@ -90,12 +92,27 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
             await builder.PushAsync(built, stop);
             return (version, built);
         }, stop);
+        await WarnOfLostFilesAsync(store, app, plan, files, image, stop);
         var release = await ReleaseAsync(session, app, stop);
 
         // AnnounceAsync moves the tag only in the cluster's own registry.
         if (request.Registry is not null) await ImagePush.PushAsync(publisher, image, target, terminal, stop);
         await DatabaseMaintenance.AnnounceUpdatesAsync(session, app, publisher, plan, stop);
+        if (await HostSurvival.ReadAsync(store, stop) is { } survival) terminal.Out.WriteLine(survival.Line);
         await session.AnnounceAsync(release, stop);
+    }
+
+    private async Task WarnOfLostFilesAsync(AppStore store, AppVersion app, DeployPlan plan, FileSelection files,
+        PreparedImage? image, CancellationToken stop)
+    {
+        var project = new Project(request.Directory, files.Paths);
+        var lost = new LostFiles(project, app, await store.ConfigAsync(null, stop))
+        {
+            // The volumes of a recipe's base image are the caches of its build tools.
+            ImageVolumes = image is null || plan is LayerPlan { IsDetected: true } ? [] : image.Volumes,
+            WorkingDirectory = image?.WorkingDirectory is ['/', ..] directory ? directory : "/app",
+        };
+        terminal.Error.WriteLines(lost.Describe());
     }
 
     // A build runs before the lock is acquired, so the releaser does not see it fail.

@@ -87,7 +87,13 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
 
             if (worst is not null && check.HasFailed(worst)) failure = waiting;
             if (worst is not null) failure = FailureOf(worst, process) ?? failure;
-            if (elapsed > timeout) failure ??= $"--timeout {Durations.Exact(timeout)} has passed, and {waiting}";
+            var hasOwnLimit = isJob && worst?.Status.Phase is not (null or PodPhase.Pending)
+                && app.MigrationSecondsFor(timeout) is not null;
+            if (elapsed > timeout && !hasOwnLimit)
+            {
+                failure ??= $"--timeout {Durations.Exact(timeout)} has passed, and {waiting}";
+            }
+
             if (failure is not null)
             {
                 var details = await ExplainAsync(worst, process, check, stop);
@@ -124,13 +130,13 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
             await held.KeepAsync(stop);
             var current = (await context.Store.Client.GetAsync(deployment, stop)).As<Deployment>();
             return current.Status.ObservedGeneration >= current.Metadata.Generation
-                && (await PodsOfAsync(process, stop)).All(pod => pod.IsFinished || IsOnLostNode(pod));
+                && (await PodsOfAsync(process, stop)).All(HasExited);
         }
-
-        // Only the node can confirm the exit. Like the recovery of a worker, a release does not wait for a lost one.
-        static bool IsOnLostNode(Pod pod) =>
-            pod.Metadata.DeletionTimestamp + LostNodeMargin < TimeProvider.System.GetUtcNow();
     }
+
+    /// <summary>Only the node can confirm an exit. Like a worker's recovery, this gives up on a lost one.</summary>
+    public static bool HasExited(Pod pod) =>
+        pod.IsFinished || pod.Metadata.DeletionTimestamp + LostNodeMargin < TimeProvider.System.GetUtcNow();
 
     private async Task<List<Pod>> PodsOfAsync(string process, CancellationToken stop)
     {

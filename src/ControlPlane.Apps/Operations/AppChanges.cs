@@ -33,6 +33,7 @@ internal static partial class AppChanges
     {
         var release = await ConfigureAsync(await app.ReleaserAsync(stop), changes, stop);
         var name = app.Store.Name;
+        app.Terminal.Error.WriteLines(BuiltInConfig.WarningsOf(release?.Version));
         if (release is not null) await app.AnnounceAsync(release, stop);
         else app.Terminal.Out.WriteLine($"Saved. {name} has no release yet; its next deploy uses this config.");
     }
@@ -59,8 +60,12 @@ internal static partial class AppChanges
         var description = $"{(changes[0].Value is null ? "Unset" : "Set")} {names}";
 
         // The config is read with the lock held, so that concurrent changes do not overwrite each other.
-        return await releaser.ReleaseAsync(
-            async () => new(await store.RunningAsync(stop), await ChangedAsync(), description), stop);
+        return await releaser.ReleaseAsync(async () =>
+        {
+            var version = await store.RunningAsync(stop);
+            var config = await ChangedAsync();
+            return new(BuiltInConfig.Mark(version, await store.ConfigAsync(null, stop), config), config, description);
+        }, stop);
 
         async Task<JsonObject> ChangedAsync()
         {
@@ -182,7 +187,8 @@ internal static partial class AppChanges
         var store = app.Store;
 
         // The lock keeps a concurrent release from recreating objects. Traffic stops first, and the releases go last.
-        var held = await (await app.ReleaserAsync(stop)).LockAsync(stop);
+        var context = await app.ContextAsync(stop);
+        var held = await new AppReleaser(context).LockAsync(stop);
         await held.PauseDatabaseControllerAsync(stop);
         var keys = await store.ServiceKeysAsync(stop);
         foreach (var resource in (ResourceDescriptor[])[IngressView.Resource, Service.Resource, Deployment.Resource,
@@ -192,6 +198,8 @@ internal static partial class AppChanges
         }
 
         await DatabaseDestruction.SelectDatabasesAsync(app, keys, stop);
+        var volumes = new VolumeDestruction(context, held);
+        await volumes.SelectAsync(keys, stop);
         if (keys.Count > 0)
         {
             // Unlabeled objects go first, so that an interrupted command can be repeated.
@@ -204,10 +212,11 @@ internal static partial class AppChanges
         foreach (var key in keys)
         {
             await held.RenewAsync(stop);
-            await DatabaseDestruction.DeletePartAsync(store, key, stop);
+            if (await volumes.TryBackUpAsync(key, stop)) await DatabaseDestruction.DeletePartAsync(store, key, stop);
         }
 
         await held.UnlockAsync(stop);
+        await volumes.WaitForDeletionAsync(stop);
         app.Terminal.Out.WriteLine(keys.Count > 0 ? $"Destroyed {store.Name}"
             : throw new UserException($"there is no app \"{store.Name}\"; see `controlplane app list`"));
     }

@@ -50,8 +50,12 @@ internal static class AppReports
         if (status.Count("processes") + status.Count("databases") == 0) await app.Store.CurrentAsync(stop);
         var traffic = status["url"] is null ? null : await TrafficOfAsync(app, stop);
         AddHealth(status, app.Store, await AppHealthReader.ReadAsync(app.Store, traffic, stop));
+        var survival = await HostSurvival.ReadAsync(app.Store, stop);
+        var current = (await app.Store.ReleasesAsync(stop)).LastOrDefault();
+        app.Terminal.Error.WriteLines(BuiltInConfig.WarningsOf(current?.Version));
         if (isJson)
         {
+            status["hostLoss"] = survival?.ToJson();
             status["traffic"] = traffic?.ToJson();
             app.Terminal.Out.WriteJson(status);
             return;
@@ -68,9 +72,13 @@ internal static class AppReports
         Print(app.Terminal, false, status.Items("processes"), "process", "replicas", "ready", "restarts", "command");
         PrintDatabases(app.Terminal, [.. status.Items("databases")]);
         PrintTraffic(app.Terminal, traffic);
-        if (status.Count("schedules") == 0) return;
-        app.Terminal.Out.WriteLine();
-        Print(app.Terminal, false, status.Items("schedules"), "schedule", "state", "running", "last", "cron");
+        if (status.Count("schedules") > 0)
+        {
+            app.Terminal.Out.WriteLine();
+            Print(app.Terminal, false, status.Items("schedules"), "schedule", "state", "running", "last", "cron");
+        }
+
+        if (survival is not null) app.Terminal.Out.WriteLines(["", survival.Line]);
     }
 
     public static async Task ReleasesAsync(AppSession app, bool isJson, CancellationToken stop)

@@ -14,6 +14,9 @@ internal static class DeployFlags
     /// <summary>The name of the base image, and after a space its runtime's version, if it states one.</summary>
     public const string Base = AppVersion.FlagAnnotationPrefix + "base";
 
+    /// <summary>The variables of <c>build.config</c> that have changed since the build, separated by commas.</summary>
+    public const string Unbuilt = AppVersion.FlagAnnotationPrefix + "unbuilt";
+
     /// <summary>Returns the target's flags, with those that describe the source's image.</summary>
     public static Dictionary<string, string> ForPromotion(AppVersion source, AppVersion target)
     {
@@ -22,5 +25,6 @@ internal static class DeployFlags
         return ofTarget.Concat(ofImage).ToDictionary();
     }
 
-    private static bool DescribesImage(string flag) => flag is Commit or Base or Dependencies or AppVersion.JvmFlag;
+    private static bool DescribesImage(string flag) =>
+        flag is Commit or Base or Dependencies or Unbuilt or AppVersion.JvmFlag;
 }

@@ -42,10 +42,13 @@ internal static class DjangoRecipe
 
     public static bool Matches(Project project) => project.Read("manage.py").Contains("django");
 
+    public static string? SettingsModuleOf(Project project) =>
+        project.Find("manage.py", """DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+)["']""");
+
     public static BuildRecipe Extend(BuildRecipe python, Project project)
     {
         if (!Matches(project)) return python;
-        var settings = project.Find("manage.py", """DJANGO_SETTINGS_MODULE["'],\s*["']([\w.]+)["']""");
+        var settings = SettingsModuleOf(project);
         var threads = GunicornWorkers.AreChosen(project, Start) ? "" : $" {GunicornWorkers.Threads}";
         return python with
         {

@@ -42,7 +42,7 @@ internal sealed record AppBaseline(
         var speaksHttp1 = !protocols.Any(protocol => protocol is "kubernetes.io/h2c" or "h2c" or "grpc");
         return new(ingress?.ToDocument(), speaksHttp1, defaults, config, saved)
         {
-            Claims = [.. current?.Claims.Select(claim => claim.Name) ?? []],
+            Claims = [.. current?.Claims ?? []],
         };
     }
 
@@ -71,7 +71,7 @@ internal sealed record AppBaseline(
             ("Added variable", newNames.Where(name => !Config.ContainsKey(name))),
             ("Changed variable", newNames.Where(name => Config[name] is { } old && old.Text() != config.Text(name))),
             ("Removed variable", oldNames.Except(newNames)),
-            ("Unmounted claim", Claims.Except(version.Claims.Select(claim => claim.Name))),
+            ("Unmounted claim", Claims.Except(version.Claims)),
         ];
         return from change in changes
                from name in change.Names.Order(StringComparer.Ordinal)

@@ -9,6 +9,8 @@ using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
@@ -142,14 +144,60 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
     public Task DeleteAsync(ResourceKey key, CancellationToken stop) =>
         Client.DeleteIfExistsAsync(key, new DeleteQuery(DeletePropagation.Background), stop);
 
-    /// <summary>Creates a PersistentVolumeClaim unless it exists.</summary>
-    public async Task ClaimAsync(string name, string size, CancellationToken stop, bool isDryRun = false)
+    /// <summary>Returns a PersistentVolumeClaim, which it creates unless it exists.</summary>
+    public async Task<ResourceObject> ClaimAsync(
+        string name, string size, CancellationToken stop, bool isDryRun = false)
     {
-        if (await FindOwnAsync(KeyOf(PersistentVolumeClaim.Resource, name), stop) is not null) return;
+        var key = KeyOf(PersistentVolumeClaim.Resource, name);
+        if (await Client.FindAsync(key, stop) is { } found)
+        {
+            // A restore creates a claim without labels. Its name shows that it is meant for this app.
+            if (found.ToDocument().At("metadata", "labels", AppVersion.AppLabel) is not null) RequireOwn(key, found);
+            else if (!isDryRun) await Client.MergePatchAsync(key, NewObject("v1", "PersistentVolumeClaim", name), stop);
+            return found;
+        }
+
         var claim = NewObject("v1", "PersistentVolumeClaim", name);
         claim.ObjectOrNew("spec").SetTexts("accessModes", ["ReadWriteOnce"]);
         claim.ObjectOrNew("spec").ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = size;
-        await CreateAsync(PersistentVolumeClaim.Resource, claim, stop, isDryRun);
+        return await CreateAsync(PersistentVolumeClaim.Resource, claim, stop, isDryRun);
+    }
+
+    /// <summary>Raises a claim's request to a size.</summary>
+    /// <returns>Why the claim keeps another size, or null.</returns>
+    public async Task<string?> ResizeAsync(ResourceObject claim, string size, CancellationToken stop)
+    {
+        var present = claim.ToDocument().Text("spec", "resources", "requests", "storage");
+        if (Quantity.Parse(size) == Quantity.Parse(present)) return null;
+        if (Quantity.Parse(size) < Quantity.Parse(present)) return $"it has {present}, and a claim cannot shrink";
+        var patch = new JsonObject();
+        patch.ObjectOrNew("spec").ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = size;
+        try
+        {
+            await Client.MergePatchAsync(claim.Key, patch, stop);
+            return null;
+        }
+        catch (ApiException rejected) when (rejected.Status.Code is 403 or 422)
+        {
+            return $"it keeps {present}: {rejected.Message}";
+        }
+    }
+
+    /// <summary>Returns whether a claim is a directory on one node, which is what backups can copy.</summary>
+    public async Task<bool> IsLocalAsync(PersistentVolumeClaim claim, CancellationToken stop)
+    {
+        if (claim.ClassName == "") return false;
+        try
+        {
+            var found = await Client.FindAsync<StorageClass>(null, claim.ClassName, stop);
+            if (found is not null) return found.Provisioner == StorageClass.Local;
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            // The role of a namespace covers no StorageClass.
+        }
+
+        return claim.ClassName == "local";
     }
 
     public JsonObject NewObject(string apiVersion, string kind, string name) => new()

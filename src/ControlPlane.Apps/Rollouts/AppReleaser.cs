@@ -27,19 +27,9 @@ internal sealed class AppReleaser(ReleaseContext context)
 
     /// <summary>Releases the image, processes, settings and config of an earlier release again.</summary>
     /// <param name="number">Null for the release before the current one.</param>
-    public Task<AppRelease> RollBackAsync(int? number, CancellationToken stop) => ReleaseAsync(async () =>
-    {
-        var wanted = number ?? (await Store.CurrentAsync(stop)).Number - 1;
-        if (number is null && wanted == 0) throw new UserException($"{Store.Name} has no release before v1");
-        var target = (await Store.ReleasesAsync(stop)).Find(release => release.Number == wanted)
-            ?? throw new UserException($"{Store.Name} has no release v{wanted}; see `controlplane app releases`");
-        var config = await Store.ConfigAsync(target.Version.ConfigSecret, stop);
-
-        // The release process is skipped, because what a later one did to the data is never undone.
-        var request = new ReleaseRequest(target.Version, config, $"Roll back to v{wanted}", Migrates: false);
-        var current = await Store.CurrentAsync(stop);
-        return DatabaseCarryOver.ForRollback(request, current.Version, await Store.ConfigAsync(null, stop));
-    }, stop);
+    /// <param name="keepsConfig">Whether the current config stays.</param>
+    public Task<AppRelease> RollBackAsync(int? number, CancellationToken stop, bool keepsConfig = false) =>
+        ReleaseAsync(() => PrepareRollbackAsync(number, keepsConfig, stop), stop);
 
     /// <param name="prepare">Called with the lock held, so that it sees the result of a concurrent release.</param>
     public async Task<AppRelease> ReleaseAsync(Func<Task<ReleaseRequest>> prepare, CancellationToken stop)
@@ -48,6 +38,7 @@ internal sealed class AppReleaser(ReleaseContext context)
         AppRollout? rollout = null;
         FailedDeploys? failures = null;
         AppRelease release;
+        VolumeProvisioner volumes;
         List<string> deleted;
         List<string> changes;
         try
@@ -73,6 +64,8 @@ internal sealed class AppReleaser(ReleaseContext context)
             release = new(number, version, request.Description, context.User);
             await CreateAsync(release, isDryRun: true, stop);
             rollout = new(context, held, release, current is null, await Store.ListAsync(Deployment.Resource, stop));
+            volumes = new(context, version);
+            await volumes.ProvideAsync(current?.Version, appliesSettings: request.Migrates, stop);
             await rollout.RunAsync(request.Migrates, stop);
             deleted = await rollout.PrepareCommitAsync(changesConfig, stop);
             await ScheduleWriter.PrepareCommitAsync(Store, release, held, stop);
@@ -102,6 +95,7 @@ internal sealed class AppReleaser(ReleaseContext context)
         await ScheduleWriter.SyncAsync(Store, release.Version, context.Out, stop);
         await PruneAsync(RetainedCount, stop);
         await held.UnlockAsync(stop);
+        await volumes.CheckBackupsAsync(stop);
         return release;
     }
 
@@ -190,6 +184,31 @@ internal sealed class AppReleaser(ReleaseContext context)
 
             return null;
         }
+    }
+
+    private async Task<ReleaseRequest> PrepareRollbackAsync(int? number, bool keepsConfig, CancellationToken stop)
+    {
+        var wanted = number ?? (await Store.CurrentAsync(stop)).Number - 1;
+        if (number is null && wanted == 0) throw new UserException($"{Store.Name} has no release before v1");
+        var target = (await Store.ReleasesAsync(stop)).Find(release => release.Number == wanted)
+            ?? throw new UserException($"{Store.Name} has no release v{wanted}; see `controlplane app releases`");
+        var present = await Store.ConfigAsync(null, stop);
+        var config = keepsConfig ? present : await Store.ConfigAsync(target.Version.ConfigSecret, stop);
+
+        // The release process is skipped, because what a later one did to the data is never undone.
+        var request = new ReleaseRequest(target.Version, config, $"Roll back to v{wanted}", Migrates: false);
+        var current = await Store.CurrentAsync(stop);
+        request = DatabaseCarryOver.ForRollback(request, current.Version, present);
+
+        // A variable may have been replaced or removed because its value had leaked.
+        var restored = request.Config.Where(pair => pair.Value.Text() != present.TextOrNull(pair.Key));
+        if (restored.Select(pair => pair.Key).Order(StringComparer.Ordinal).ToList() is [_, ..] names)
+        {
+            context.Error.WriteLine($"warning: this brings back the earlier value of {string.Join(", ", names)}; "
+                + "`controlplane app rollback --keep-config` keeps the current config");
+        }
+
+        return request;
     }
 
     // Before the rollout, which would create an empty Secret and leave that behind if it is reverted.

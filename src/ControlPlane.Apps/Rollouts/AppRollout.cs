@@ -44,7 +44,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
                 existing => app.DeploymentOf(process, existing), stop, isDryRun: true);
         }
 
-        foreach (var (name, size) in app.Claims) await store.ClaimAsync(name, size, stop, isDryRun: true);
+        await VolumeProvisioner.ValidateAsync(store, app, stop);
         await ScheduleWriter.ValidateAsync(store, app, stop);
         if (!app.HasWeb) return;
         await store.WriteAsync(store.KeyOf(Service.Resource), app.ServiceOf, stop, isDryRun: true);
@@ -73,7 +73,6 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
     /// <exception cref="UserException">The release process or the rollout failed.</exception>
     public async Task RunAsync(bool migrates, CancellationToken stop)
     {
-        foreach (var (name, size) in App.Claims) await Store.ClaimAsync(name, size, stop);
         if (migrates && App.Processes.ContainsKey(Procfile.Release)) await MigrateAsync(stop);
         if (App.HasWeb)
         {
@@ -82,6 +81,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
             await CreateAsync(IngressView.Resource, App.IngressOf(null), stop);
         }
 
+        WarnOfAvoidableOutage();
         await RollOutAsync([.. App.LongRunning], App.DeploymentOf, stop);
 
         // Unlike a deletion, this can be undone.
@@ -98,7 +98,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
         {
             var template = deployment.Object("spec", "template") ?? throw AppVersion.NoDeployment(App.NameOf(process));
             template.Metadata().ObjectOrNew("annotations")[AppVersion.RestartAnnotation] = now;
-            RolloutOrder.SetStrategy(deployment!, App.Settings.Of(process).Volumes.Count > 0);
+            RolloutOrder.SetStrategy(deployment!, App.VolumeUseOf(process, deployment));
             return deployment!;
         }, stop);
     }
@@ -175,6 +175,15 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
 
         bool WasAvailable(Deployment deployment) => deployment.Replicas > 0 && previous.Any(old =>
             old.Name == deployment.Metadata.Name && old.As<Deployment>().Status.AvailableReplicas > 0);
+    }
+
+    private void WarnOfAvoidableOutage()
+    {
+        var web = previous.FirstOrDefault(one => one.Key == KeyOf(Procfile.Web))?.ToDocument();
+        if (App.Defaults.OverlapsOnSharedVolumes || web.Text("spec", "strategy", "type") != "Recreate") return;
+        if (App.WithDefaults(DefaultsTable.Newest).VolumeUseOf(Procfile.Web, web) != VolumeUse.Shared) return;
+        context.Error.WriteLine("warning: web is down during a release, although its replicas share their volume; "
+            + $"to roll them, set `defaults: {DefaultsTable.Rows[^1].Release}` in {Appfile.FileName}");
     }
 
     private async Task MigrateAsync(CancellationToken stop)

@@ -59,4 +59,22 @@ internal sealed record AppDefaults
 
     /// <summary>Whether third-party packages get a layer of their own, which later deploys reuse.</summary>
     public bool ReusesDependencies { get; init; }
+
+    /// <summary>Whether a volume without the setting <c>backup</c> gets a schedule.</summary>
+    public bool BacksUpVolumes { get; init; }
+
+    /// <summary>Whether an empty volume gets the image's files at its path.</summary>
+    public bool FillsVolumes { get; init; }
+
+    /// <summary>Whether the old and new <c>web</c> pods overlap if the old ones already share their volumes.</summary>
+    public bool OverlapsOnSharedVolumes { get; init; }
+
+    /// <summary>Whether a <c>web</c> process that has stopped responding is restarted.</summary>
+    public bool RestartsHungWeb { get; init; }
+
+    /// <summary>Whether a running migration has a time limit of its own, instead of <c>--timeout</c>.</summary>
+    public bool HasMigrationLimit { get; init; }
+
+    /// <summary>Whether a schedule with a fixed local time runs once on the days on which the clocks change.</summary>
+    public bool RunsSchedulesOnce { get; init; }
 }

@@ -85,6 +85,7 @@ internal sealed record AppSettings(JsonObject Document)
         foreach (var schedule in settings.Schedules) schedule.Validate(processes);
         var schedules = settings.Schedules.Select(schedule => schedule.Name).ToList();
         ProcessSettings.ValidateSection(root.Object(ProcessSettings.Section), processes, schedules);
+        VolumeSettings.ValidateShared(settings.Volumes);
         return settings;
     }
 

@@ -26,8 +26,7 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
         SettingRule.Bytes("size"),
         SettingRule.Cpu("cpu"),
         SettingRule.Bytes("memory"),
-        new("backup", value => value.Flag() == false || SettingRule.IsCron(value),
-            $"{SettingRule.CronExpected}, or false"),
+        SettingRule.Backup("backup"),
         new("variable", value => VariableName().IsMatch(value.Text()), "a variable name such as DATABASE_URL"),
     ];
 

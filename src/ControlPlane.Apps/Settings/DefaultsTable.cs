@@ -65,7 +65,23 @@ internal static class DefaultsTable
             "A development server is recognized behind a path, a scope or a version, and NestJS runs `start:prod`",
             "A framework that needs a server is not published as static files",
         ]),
-        new("0.7", before => before, []),
+        new("0.7", before => before with
+        {
+            BacksUpVolumes = true,
+            FillsVolumes = true,
+            OverlapsOnSharedVolumes = true,
+            RestartsHungWeb = true,
+            HasMigrationLimit = true,
+            RunsSchedulesOnce = true,
+        },
+        [
+            "A volume is backed up every night, unless it has `backup` or its claim has a schedule",
+            "An empty volume gets the image's files at its path",
+            "If several `web` replicas already share a volume, the new pods start before the old ones stop",
+            "A `web` process that sends no HTTP response for a few minutes is restarted, unless `health` is false",
+            "A migration may run for an hour from its start, even if `--timeout` is shorter",
+            "A schedule with a fixed local time runs exactly once on a day on which the clocks change",
+        ]),
     ];
 
     /// <summary>The defaults of a new app.</summary>

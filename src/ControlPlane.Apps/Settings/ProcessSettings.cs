@@ -16,6 +16,8 @@ internal sealed record ProcessSettings(JsonObject? Document)
     private static readonly SettingRule[] JobRules =
         [SettingRule.Cpu("cpu"), SettingRule.Bytes("memory"), SettingRule.Mapping("volumes")];
 
+    private static readonly SettingRule[] ReleaseRules = [.. JobRules, SettingRule.Timeout("timeout")];
+
     private static readonly SettingRule[] WorkerRules = [.. JobRules, SettingRule.Count("replicas")];
 
     private static readonly SettingRule[] WebRules =
@@ -44,6 +46,9 @@ internal sealed record ProcessSettings(JsonObject? Document)
     /// <summary>How long an old pod keeps running before it gets SIGTERM, or null for the default.</summary>
     public long? DrainSeconds => SecondsOf(Document.At("drain"));
 
+    /// <summary>How long a migration may run, or null for the default.</summary>
+    public long? TimeoutSeconds => SettingRule.TimeoutSecondsOf(Document.At("timeout"));
+
     public IReadOnlyList<VolumeSettings> Volumes =>
         [.. (Document.Object("volumes") ?? []).Select(entry => new VolumeSettings(entry.Key, entry.Value))];
 
@@ -58,14 +63,15 @@ internal sealed record ProcessSettings(JsonObject? Document)
             SettingRule.Validate(entry, path, RulesOf(name));
             var settings = new ProcessSettings(entry as JsonObject);
             foreach (var volume in settings.Volumes) volume.Validate(path);
-            if (settings is not { DrainSeconds: not null, Volumes.Count: > 0 }) continue;
+            if (settings is not { DrainSeconds: not null, Volumes.Count: > 0, Replicas: null or < 2 }) continue;
             throw SettingRule.Error($"{path}.drain would keep a process with a volume down for that long; remove it");
         }
 
         SettingRule[] RulesOf(string name)
         {
             if (name == Procfile.Web) return WebRules;
-            return name == Procfile.Release || schedules.Contains(name) ? JobRules : WorkerRules;
+            if (name == Procfile.Release) return ReleaseRules;
+            return schedules.Contains(name) ? JobRules : WorkerRules;
         }
     }
 

@@ -18,6 +18,8 @@ internal sealed record ScheduleSettings(string Name, JsonNode? Document)
         SettingRule.Text("command"),
         new("timeZone", value => value.Text() != "" && TimeZones.TryFind(value.Text(), out _),
             "a zone such as Europe/Paris"),
+        SettingRule.Count("retries"),
+        SettingRule.Timeout("timeout"),
     ];
 
     /// <summary>A cron expression.</summary>
@@ -27,6 +29,12 @@ internal sealed record ScheduleSettings(string Name, JsonNode? Document)
     public string Command => Document.Text("command");
 
     public string TimeZone => Document.TextOrNull("timeZone") ?? SettingDefaults.TimeZone;
+
+    /// <summary>How often a run that has failed, or has lost its node, starts again. Null if it is not set.</summary>
+    public long? Retries => Document.Number("retries");
+
+    /// <summary>The time limit of a run with its retries. Null if it is not set.</summary>
+    public long? TimeoutSeconds => SettingRule.TimeoutSecondsOf(Document.At("timeout"));
 
     public void Validate(IReadOnlyList<string> processes)
     {

@@ -21,6 +21,14 @@ internal static class SettingDefaults
 
     public const string VolumeSize = "1Gi";
 
+    /// <summary>In UTC, as for a database.</summary>
+    public const string VolumeBackup = "0 3 * * *";
+
+    public const long MigrationSeconds = 60 * 60;
+
+    /// <summary>A run that hangs would otherwise suppress all later ones.</summary>
+    public const long ScheduleSeconds = 24 * 60 * 60;
+
     public const string BuildCacheSize = "2Gi";
 
     public const string TimeZone = "UTC";

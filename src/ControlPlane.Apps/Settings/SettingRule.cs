@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Platform;
 
@@ -30,6 +31,17 @@ internal sealed record SettingRule(string Key, Func<JsonNode, bool> Accepts, str
     public static SettingRule Cpu(string key) => new(key, IsCpu, "a quantity such as 250m");
 
     public static SettingRule Bytes(string key) => new(key, IsBytes, BytesExpected);
+
+    public static SettingRule Backup(string key) =>
+        new(key, value => value.Flag() == false || IsCron(value), $"{CronExpected}, or false");
+
+    public static SettingRule Timeout(string key) =>
+        new(key, value => TimeoutSecondsOf(value) is not null, "a duration from 1s to 720h, such as 2h");
+
+    /// <summary>Returns null unless the value satisfies <see cref="Timeout"/>.</summary>
+    public static long? TimeoutSecondsOf(JsonNode? value) =>
+        Durations.TryParse(value.Text(), out var time) && time is { TotalSeconds: >= 1, TotalHours: <= 720 }
+            ? (long)Math.Ceiling(time.TotalSeconds) : null;
 
     // February 30 is valid, but never comes.
     public static bool IsCron(JsonNode value) => CronSchedule.TryParse(value.Text(), out var cron, out _)

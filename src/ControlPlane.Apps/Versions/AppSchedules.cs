@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Apps.Settings;
 
@@ -8,8 +9,10 @@ namespace ControlPlane.Apps.Versions;
 /// <summary>The CronJobs that run an app's scheduled commands on its current release. Pure.</summary>
 internal static class AppSchedules
 {
-    // A run that hangs would otherwise suppress all later ones.
-    private const int RunSecondsMax = 24 * 60 * 60;
+    // On the Job's template: what a release has set. Only that is reset, so that a user's edits stay.
+    private const string AppliedAnnotation = "controlplane.dev/schedule-settings";
+
+    private const string Retries = "retries", Timeout = "timeout", ClockChanges = "dst";
 
     public static IEnumerable<JsonObject> NewObjects(AppVersion app) =>
         app.Settings.Schedules.Select(schedule => CronJobOf(app, schedule, null));
@@ -33,7 +36,8 @@ internal static class AppSchedules
         var name = settings.Name;
         var job = existing ?? JsonNode.Parse($$"""
             {"apiVersion": "batch/v1", "kind": "CronJob", "spec": {"concurrencyPolicy": "Forbid",
-              "jobTemplate": {"spec": {"backoffLimit": 0, "activeDeadlineSeconds": {{RunSecondsMax}} } } } }
+              "jobTemplate": {"spec": {"backoffLimit": 0,
+                "activeDeadlineSeconds": {{SettingDefaults.ScheduleSeconds}} } } } }
             """)!.AsObject();
         job.Metadata()["name"] = app.NameOf(name);
         job.Metadata()["namespace"] = app.Namespace;
@@ -53,6 +57,42 @@ internal static class AppSchedules
             labels[AppLabels.Schedule] = name;
         }
 
+        ApplyLimits(app, settings, job, jobTemplate);
         return job;
+    }
+
+    private static void ApplyLimits(AppVersion app, ScheduleSettings settings, JsonObject job, JsonObject jobTemplate)
+    {
+        var before = jobTemplate.Text("metadata", "annotations", AppliedAnnotation).Split(',');
+        var applied = new List<string>();
+        Apply(Retries, "backoffLimit", settings.Retries, byDefault: 0);
+        Apply(Timeout, "activeDeadlineSeconds", settings.TimeoutSeconds, SettingDefaults.ScheduleSeconds);
+        if (app.Defaults.RunsSchedulesOnce && HasFixedLocalTime(settings))
+        {
+            job.Metadata().ObjectOrNew("annotations")[CronClock.ClockChangesAnnotation] ??= CronClock.Once;
+            applied.Add(ClockChanges);
+        }
+        else if (before.Contains(ClockChanges))
+        {
+            job.Object("metadata", "annotations")?.Remove(CronClock.ClockChangesAnnotation);
+        }
+
+        if (applied.Count == 0) jobTemplate.Object("metadata", "annotations")?.Remove(AppliedAnnotation);
+        else jobTemplate.Metadata().ObjectOrNew("annotations")[AppliedAnnotation] = string.Join(',', applied);
+
+        void Apply(string setting, string field, long? value, long byDefault)
+        {
+            if (value is not null) applied.Add(setting);
+            if (value is not null || before.Contains(setting)) jobTemplate["spec"]![field] = value ?? byDefault;
+        }
+    }
+
+    // As in Vixie's cron. A schedule that runs all the time must not pause for the repeated hour.
+    private static bool HasFixedLocalTime(ScheduleSettings settings)
+    {
+        if (settings.TimeZone == SettingDefaults.TimeZone) return false;
+        var fields = settings.Schedule.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
+        if (fields is not [var minutes, var hours, _, ..]) return fields is [not "@hourly"];
+        return !minutes.Contains('*') && hours.All(letter => char.IsAsciiDigit(letter) || letter == ',');
     }
 }

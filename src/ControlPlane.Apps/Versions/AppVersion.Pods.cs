@@ -90,6 +90,7 @@ internal sealed partial record AppVersion
         SetConfig(container);
         SetUser(template.ObjectOrNew("spec"), container);
         ApplySettings(template.ObjectOrNew("spec"), container, settings, old);
+        SetFilledVolumes(annotations, settings, old);
         ProcessCommand.Set(container, Processes[process], Launcher);
         if (process != Procfile.Web)
         {
@@ -101,11 +102,23 @@ internal sealed partial record AppVersion
 
         WebDrain.Update(template.ObjectOrNew("spec"), container, settings, old);
         WebProbes.Set(annotations, container, settings, old, CheckedHost);
+        WebProbes.SetRestart(annotations, Defaults.RestartsHungWeb);
         if (Port == 0) annotations[DynamicPorts.Annotation] = PortName;
         else annotations.Remove(DynamicPorts.Annotation);
         ContainerEdits.SetItem(container, "env", "PORT", "value", Port == 0 ? null : JsonValue.Create($"{Port}"));
         ContainerEdits.SetItem(
             container, "ports", PortName, "containerPort", Port == 0 ? null : JsonValue.Create(Port));
+    }
+
+    // The annotation may also name volumes that a user has added.
+    private void SetFilledVolumes(JsonObject annotations, ProcessSettings settings, ProcessSettings old)
+    {
+        if (!Defaults.FillsVolumes && PreviousDefaults?.FillsVolumes != true) return;
+        var own = settings.Volumes.Where(volume => Defaults.FillsVolumes && volume.Claim is null);
+        var names = annotations.Text(AgentAnnotations.FillVolumes).Split(',', StringSplitOptions.RemoveEmptyEntries)
+            .Except(old.Volumes.Select(volume => volume.Name)).Union(own.Select(volume => volume.Name)).ToList();
+        if (names.Count == 0) annotations.Remove(AgentAnnotations.FillVolumes);
+        else annotations[AgentAnnotations.FillVolumes] = string.Join(',', names);
     }
 
     // Applies only the defaults that differ, so that a user's edits of the others stay.
@@ -137,8 +150,6 @@ internal sealed partial record AppVersion
         var applied = deployment.TextOrNull("spec", "template", "metadata", "annotations", SettingsAnnotation);
         return new(JsonNode.Parse(applied ?? "{}") as JsonObject);
     }
-
-    private string ClaimOf(string volume) => $"{Name}.volume-{volume}";
 
     private void SetConfig(JsonObject container)
     {
@@ -186,8 +197,9 @@ internal sealed partial record AppVersion
         if (settings.HasSameVolumes(old)) return;
         foreach (var name in old.Volumes.Concat(settings.Volumes).Select(volume => volume.Name))
         {
-            var path = settings.Volumes.FirstOrDefault(volume => volume.Name == name)?.MountPath;
-            var claim = path is null ? null : new JsonObject { ["claimName"] = ClaimOf(name) };
+            var wanted = settings.Volumes.FirstOrDefault(volume => volume.Name == name);
+            var path = wanted?.MountPath;
+            var claim = path is null ? null : new JsonObject { ["claimName"] = AppVolume.ClaimOf(Name, wanted!) };
             ContainerEdits.SetItem(pod, "volumes", name, "persistentVolumeClaim", claim);
             ContainerEdits.SetItem(container, "volumeMounts", name, "mountPath", path);
         }

@@ -61,8 +61,8 @@ internal sealed partial record AppVersion(
     /// <summary>The host that checks of <c>web</c> ask for, or null for no check. Not stored.</summary>
     public string? CheckedHost { get; init; }
 
-    public IEnumerable<(string Name, string Size)> Claims =>
-        Settings.Volumes.Select(volume => (ClaimOf(volume.Name), volume.Size));
+    /// <summary>The names of the claims that its processes mount.</summary>
+    public IEnumerable<string> Claims => AppVolume.AllOf(this).Select(volume => volume.Claim);
 
     /// <summary>Whether a new Service gets no cluster IP, which a rootless node could not serve.</summary>
     public bool IsHeadless { get; init; }
@@ -128,16 +128,45 @@ internal sealed partial record AppVersion(
         yield return IngressOf(null);
     }
 
+    /// <summary>Returns how long a migration may run from its start, or null if the timeout includes that.</summary>
+    public long? MigrationSecondsFor(TimeSpan timeout)
+    {
+        if (Settings.Of(Procfile.Release).TimeoutSeconds is { } chosen) return chosen;
+        var timeoutSeconds = (long)Math.Ceiling(timeout.TotalSeconds);
+        return Defaults.HasMigrationLimit ? Math.Clamp(timeoutSeconds, SettingDefaults.MigrationSeconds, int.MaxValue)
+            : null;
+    }
+
+    /// <summary>Returns how a process will use its volumes while it replaces the pods of a Deployment.</summary>
+    /// <param name="running">Null if the process is new.</param>
+    public VolumeUse VolumeUseOf(string process, JsonObject? running)
+    {
+        var settings = Settings.Of(process);
+        if (settings.Volumes.Count == 0) return VolumeUse.None;
+        if (process != Procfile.Web || !Defaults.OverlapsOnSharedVolumes) return VolumeUse.Exclusive;
+        if (running is null) return settings.Replicas > 1 ? VolumeUse.Shared : VolumeUse.Exclusive;
+        var old = AppliedSettingsOf(running);
+        var isScaledDown = settings.Replicas != old.Replicas && settings.Replicas < 2;
+        var isShared = running.Number("spec", "replicas") > 1 && !ClaimsOf(settings).Except(ClaimsOf(old)).Any();
+        return isShared && !isScaledDown ? VolumeUse.Shared : VolumeUse.Exclusive;
+
+        IEnumerable<string> ClaimsOf(ProcessSettings one) => one.Volumes.Select(own => AppVolume.ClaimOf(Name, own));
+    }
+
     public JsonObject ReleaseJob(TimeSpan timeout)
     {
         var template = NewTemplate(Procfile.Release);
         template["spec"]!["restartPolicy"] = "Never";
         SetVersion(template, Procfile.Release);
+
+        // A pod's deadline counts from its start, and a Job's from its creation.
+        var runSeconds = MigrationSecondsFor(timeout);
+        if (runSeconds is not null) template["spec"]!["activeDeadlineSeconds"] = runSeconds;
         return NewObject("batch/v1", "Job", NameOf(Procfile.Release), Procfile.Release, new()
         {
             // A failed migration needs a person, not a retry.
             ["backoffLimit"] = 0,
-            ["activeDeadlineSeconds"] = (long)Math.Ceiling(timeout.TotalSeconds),
+            ["activeDeadlineSeconds"] = (long)Math.Ceiling(timeout.TotalSeconds) + (runSeconds ?? 0),
             ["template"] = template,
         });
     }
@@ -167,7 +196,7 @@ internal sealed partial record AppVersion(
             RolloutOrder.UpdateStopFirst(annotations, PreviousDefaults ?? Defaults, Defaults);
         }
 
-        RolloutOrder.SetStrategy(deployment, hasVolume: Settings.Of(process).Volumes.Count > 0);
+        RolloutOrder.SetStrategy(deployment, VolumeUseOf(process, existing));
         var old = AppliedSettingsOf(existing);
 
         // Applied only when the setting changes, so that `app scale` outlasts a deploy.

@@ -40,7 +40,9 @@ internal static class Promotion
             }
         }
 
-        return new(merged);
+        var promoted = new AppSettings(merged);
+        KeepClaims(promoted, target.Settings);
+        return promoted;
     }
 
     /// <summary>Describes each setting of a process that the promoted version does not share with its source.</summary>
@@ -57,6 +59,18 @@ internal static class Promotion
                 if (their == our) continue;
                 yield return $"{field} is {our} in {promoted.Namespace}, and {their} in {source.Namespace}";
             }
+        }
+    }
+
+    // Where the data is, and when it is backed up, belong to the environment. A new process must agree with them.
+    private static void KeepClaims(AppSettings promoted, AppSettings target)
+    {
+        foreach (var volume in promoted.Volumes)
+        {
+            var own = target.Volumes.Where(one => one.Name == volume.Name).Select(one => one.Document).ToList();
+            if (own.Count == 0 || volume.Document is not JsonObject entry) continue;
+            entry.Restore("claim", own[0] as JsonObject ?? []);
+            entry.Restore("backup", own.Find(one => one.At("backup") is not null) as JsonObject ?? []);
         }
     }
 

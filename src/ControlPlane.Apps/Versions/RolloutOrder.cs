@@ -13,7 +13,7 @@ internal static class RolloutOrder
     /// </summary>
     public const string StopFirstAnnotation = "controlplane.dev/stop-first";
 
-    // Records that a deploy has chosen Recreate, so that a user's later choice stays.
+    // Records that a deploy has chosen the strategy for a volume, so that a user's later choice stays.
     private const string RecreateAnnotation = "controlplane.dev/recreate-for-volume";
 
     // Records that adopted defaults have added stop-first. Reverting a failed release restores only the template, so
@@ -43,21 +43,36 @@ internal static class RolloutOrder
         }
     }
 
-    /// <summary>Uses Recreate while the process has a volume, unless a user has edited the strategy.</summary>
-    public static void SetStrategy(JsonObject deployment, bool hasVolume)
+    /// <summary>Chooses the strategy for the process's volumes, unless a user has edited it.</summary>
+    public static void SetStrategy(JsonObject deployment, VolumeUse use)
     {
         var annotations = deployment.Metadata().ObjectOrNew("annotations");
         var spec = deployment.ObjectOrNew("spec");
-        if (hasVolume == annotations.ContainsKey(RecreateAnnotation)) return;
-        if (!hasVolume)
+        var isGenerated = annotations.ContainsKey(RecreateAnnotation)
+            ? spec.Text("strategy", "type") == "Recreate" || Has(Sharing())
+            : Has(Overlapping());
+        if (use == VolumeUse.None)
         {
-            annotations.Remove(RecreateAnnotation);
-            if (spec.Text("strategy", "type") == "Recreate") spec["strategy"] = Overlapping();
+            if (annotations.Remove(RecreateAnnotation) && isGenerated) spec["strategy"] = Overlapping();
         }
-        else if (JsonNode.DeepEquals(spec.At("strategy", "rollingUpdate"), Overlapping()["rollingUpdate"]))
+        else if (isGenerated)
         {
             annotations[RecreateAnnotation] = "true";
-            spec["strategy"] = new JsonObject { ["type"] = "Recreate" };
+            spec["strategy"] = use == VolumeUse.Shared ? Sharing() : new JsonObject { ["type"] = "Recreate" };
         }
+
+        bool Has(JsonNode other) => JsonNode.DeepEquals(spec.At("strategy", "rollingUpdate"), other["rollingUpdate"]);
     }
+
+    // A local volume ties the new pods to one node, which may have room only once an old pod has left.
+    private static JsonNode Sharing() =>
+        JsonNode.Parse("""{"rollingUpdate": {"maxUnavailable": 1, "maxSurge": "100%"}}""")!;
+}
+
+/// <summary>Whether the old and the new pods of a process may mount its volumes at the same time.</summary>
+internal enum VolumeUse
+{
+    None,
+    Exclusive,
+    Shared,
 }

@@ -49,6 +49,9 @@ internal static class WebDrain
     private static long? SecondsIn(JsonObject container) =>
         container.Number("lifecycle", "preStop", "sleep", "seconds");
 
-    private static long SecondsOf(ProcessSettings settings) =>
-        settings.Volumes.Count > 0 ? ShortSeconds : settings.DrainSeconds ?? DefaultSeconds;
+    private static long SecondsOf(ProcessSettings settings)
+    {
+        if (settings.Volumes.Count == 0) return settings.DrainSeconds ?? DefaultSeconds;
+        return settings is { Replicas: > 1, DrainSeconds: { } chosen } ? chosen : ShortSeconds;
+    }
 }

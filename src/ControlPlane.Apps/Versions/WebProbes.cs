@@ -30,6 +30,17 @@ internal static class WebProbes
         else annotations[StartupRequest.Annotation] = request.ToString();
     }
 
+    /// <summary>Call it after <see cref="Set"/>: only a process that gets the startup request is restarted.</summary>
+    public static void SetRestart(JsonObject annotations, bool isWanted)
+    {
+        var isChecked = annotations.ContainsKey(StartupRequest.Annotation);
+        if (isWanted && isChecked) annotations[StartupRequest.RestartAnnotation] ??= "true";
+        else if (annotations.Text(StartupRequest.RestartAnnotation) == "true")
+        {
+            annotations.Remove(StartupRequest.RestartAnnotation);
+        }
+    }
+
     /// <param name="path">Null for a TCP probe.</param>
     public static JsonObject NewProbe(string? path)
     {

@@ -157,6 +157,9 @@ internal static class VersionSteps
         spec["initContainers"] = new JsonArray(export);
         spec["containers"] = new JsonArray(ContainerOf(next, "import", DatabaseMemberScripts.UpgradeImport));
         spec["restartPolicy"] = "Never";
+
+        // Otherwise it gets its queue's default, which is meant for batch work.
+        spec["activeDeadlineSeconds"] = (long)TimeSpan.FromDays(7).TotalSeconds;
         var pod = world.Declared.NewObject(Pod.Resource, world.Declared.UpgradePodName);
         pod.Metadata().Restore("annotations", next.Object("spec", "template", "metadata")!);
         pod.Annotate(DatabaseAnnotations.StandsInFor, world.PodNameOf(First));

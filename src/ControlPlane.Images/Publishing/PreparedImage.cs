@@ -57,6 +57,12 @@ public sealed class PreparedImage
             .Where(number => number > 0).Order(),
     ];
 
+    /// <summary>The absolute paths that the image declares with <c>VOLUME</c>.</summary>
+    internal List<string> Volumes =>
+        [.. ImageConfig.Parse(_config).Program.Volumes.Select(path => $"/{SlashPath.Normalize(path)}").Distinct()];
+
+    internal string? WorkingDirectory => ImageConfig.Parse(_config).Program.WorkingDirectory;
+
     internal byte[] Manifest { get; }
 
     internal ImmutableArray<BlobSource> Blobs { get; }

@@ -22,7 +22,7 @@ public sealed class AppChangeTests
         var source = App($"{{memory: 1Gi, health: /up, {Volume}}}");
         var target = App("{replicas: 3, volumes: {own: {path: /own}}}") with { Namespace = "production" };
         var promoted = target with { Settings = Promotion.Merge(source, target) };
-        Assert.Equal(["shop.volume-data", "shop.volume-own"], promoted.Claims.Select(claim => claim.Name));
+        Assert.Equal(["shop.volume-data", "shop.volume-own"], promoted.Claims);
         Assert.Equal("/up", promoted.Settings.Of("web").HealthPath);
         Assert.Equal(
             [

@@ -109,6 +109,24 @@ public sealed class AppReleaserTests
         Assert.Equal("one", (await store.ConfigAsync(store.EnvSecret, Stop)).Single().Key);
     }
 
+    [Theory]
+    [InlineData(false, "one", "warning: this brings back the earlier value of one;")]
+    [InlineData(true, "two", "web2: ")]
+    public async Task A_rollback_first_names_the_variables_that_return(bool keepsConfig, string name, string start)
+    {
+        var app = new App();
+        await app.ReleaseAsync("one", "web2");
+        await app.ReleaseAsync("two", "web2");
+        var output = new StringWriter();
+        var writer = new TerminalWriter(output);
+        var context = new ReleaseContext(app.Releaser.Store, null!, "", writer, writer, TimeSpan.FromSeconds(20));
+
+        await new AppReleaser(context).RollBackAsync(1, Stop, keepsConfig);
+
+        Assert.StartsWith(start, output.ToString());
+        Assert.Contains($"shop-web=one shop-web2=one env={name}", await app.StateAsync());
+    }
+
     [Fact]
     public async Task A_commit_whose_response_is_lost_succeeds()
     {
@@ -133,7 +151,7 @@ public sealed class AppReleaserTests
         var key = store.KeyOf(Deployment.Resource, "shop-web");
         await store.WriteAsync(key, deployment =>
         {
-            RolloutOrder.SetStrategy(deployment!, hasVolume: false);
+            RolloutOrder.SetStrategy(deployment!, VolumeUse.None);
             return deployment!;
         }, Stop);
         await app.Releaser.RestartAsync(["web"], Stop);

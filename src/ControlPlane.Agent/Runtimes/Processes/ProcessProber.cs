@@ -95,7 +95,7 @@ internal sealed class ProcessProber(IContainerAccess access, TimeProvider time, 
             PortOf(pod.Spec.ContainerAt(container), http.Port), HttpProbe.ProbeUserAgent, cancellationToken);
         if (http.IsStartupRequest)
         {
-            if (StartupRequest.Accepts(code)) return null;
+            if (http.AcceptsAnyStatus || StartupRequest.Accepts(code)) return null;
             var failure = $"Startup request failed: GET {http.Path} returned {code}";
             events?.RecordEvent(pod, container, "Warning", "Unhealthy", failure);
             return failure;

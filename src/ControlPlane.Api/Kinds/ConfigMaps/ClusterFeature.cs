@@ -148,6 +148,10 @@ public sealed record ClusterFeature(string Name, string Description)
         check: "Hosts outside the cluster, and a node's own VMs and Docker containers, then need a node port, a "
             + "LoadBalancer or an Ingress");
 
+    internal static ClusterFeature EvictionOrder { get; } = Add(ProductRelease.V07, "eviction-order",
+        "On a host that is low on memory or disk, evict builds and tasks first, and pods with a claim last",
+        check: "A task that uses more than it requests is then evicted before a service that does");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

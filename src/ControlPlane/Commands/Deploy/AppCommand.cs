@@ -78,12 +78,16 @@ internal sealed class AppCommand(Terminal terminal)
     private Command Rollback()
     {
         var release = Optional("RELEASE", "Such as v3 (default: the one before the current)");
-        var command = new Command("rollback", "Return to the image and config of an earlier release.") { release };
+        var keep = new Option<bool>("--keep-config") { Description = "Keep the current variables" };
+        var command = new Command("rollback", "Return to the image and config of an earlier release.")
+        {
+            release, keep,
+        };
         return Define(command, async (app, parsed, stop) =>
         {
             var number = parsed.GetValue(release) is { } text ? NumberOf(text) : (int?)null;
             var releaser = await app.ReleaserAsync(stop);
-            await app.AnnounceAsync(await releaser.RollBackAsync(number, stop), stop);
+            await app.AnnounceAsync(await releaser.RollBackAsync(number, stop, parsed.GetValue(keep)), stop);
         });
 
         static int NumberOf(string text) => int.TryParse(text.TrimStart('v'), out var number) ? number

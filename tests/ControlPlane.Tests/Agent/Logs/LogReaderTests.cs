@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
+using ControlPlane.Agent.History;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Api.Documents;
@@ -155,6 +156,27 @@ public sealed class LogReaderTests
         Assert.Equal(LogRotator.DropSizeBytes, source.Floor);
         Assert.Equal(Start.AddSeconds(source.Floor / 8), source.TimeOf(source.Floor));
         Assert.InRange(DiskUsage.Of(scratch.DirectoryPath), 1, 3 << 20);
+    }
+
+    [Fact]
+    public void A_busy_log_keeps_its_part_of_the_namespaces_share_until_that_is_withdrawn()
+    {
+        using var scratch = new Scratch();
+        var policy = new RetentionPolicy(TimeSpan.FromDays(7), SizeMaxBytes: 40 << 20);
+        var rotator = new LogRotator(new(NullLogger.Instance, TimeProvider.System), TimeProvider.System, 1 << 20);
+        rotator.Add(scratch["0"]);
+        Assert.Equal(0, FloorAfter(policy.AllowanceFor(namespaceCount: 1, nodeCount: 1), writtenBytes: 8 << 20));
+        Assert.Equal(5 << 20, FloorAfter(policy.AllowanceFor(namespaceCount: 2, nodeCount: 2), writtenBytes: 1 << 20));
+        Assert.Equal(9 << 20, FloorAfter(allowanceBytes: 0, writtenBytes: 1 << 20));
+
+        long FloorAfter(long allowanceBytes, int writtenBytes)
+        {
+            LogRotator.SetAllowance(scratch["0"], allowanceBytes);
+            File.AppendAllText(scratch["0.log"], new string('\n', writtenBytes));
+            rotator.PollAll();
+            using var source = FileLogSource.Open(scratch["0"])!;
+            return source.Floor;
+        }
     }
 
     private static string Read(LogSource source, LineSelection query, Func<bool>? hasEnded = null,

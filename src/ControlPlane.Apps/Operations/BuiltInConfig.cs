@@ -1,0 +1,25 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Apps.Planning;
+using ControlPlane.Apps.Versions;
+
+namespace ControlPlane.Apps.Operations;
+
+/// <summary>Tracks the variables of <c>build.config</c> that have changed since the image was built. Pure.</summary>
+internal static class BuiltInConfig
+{
+    /// <summary>Returns the version for a release that changes only the config.</summary>
+    public static AppVersion Mark(AppVersion version, JsonObject before, JsonObject after)
+    {
+        var changed = version.Settings.Build.Config.Where(name => before.TextOrNull(name) != after.TextOrNull(name));
+        var names = string.Join(',', NamesIn(version).Union(changed));
+        if (names == "" || !version.Flags.ContainsKey(DeployFlags.Base)) return version;
+        return version with { Flags = new Dictionary<string, string>(version.Flags) { [DeployFlags.Unbuilt] = names } };
+    }
+
+    public static IEnumerable<string> WarningsOf(AppVersion? version) => NamesIn(version).Select(name =>
+        $"warning: the image was built with an earlier value of {name}; to build it again, run `controlplane deploy`");
+
+    private static string[] NamesIn(AppVersion? version) =>
+        version?.Flags.GetValueOrDefault(DeployFlags.Unbuilt)?.Split(',') ?? [];
+}

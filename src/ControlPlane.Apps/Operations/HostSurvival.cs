@@ -1,0 +1,75 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Client;
+
+namespace ControlPlane.Apps.Operations;
+
+/// <summary>Whether an app keeps working if any one host is lost, as far as the user may read its objects.</summary>
+/// <param name="Obstacles">What stays down until the host returns, or until a restore.</param>
+/// <param name="Pauses">What is down until it has started on another host.</param>
+internal sealed record HostSurvival(IReadOnlyList<string> Obstacles, IReadOnlyList<string> Pauses)
+{
+    public string Line => (Obstacles.Count, Pauses.Count) switch
+    {
+        (0, 0) => "Survives a host: yes",
+        (0, _) => $"Survives a host: after a pause, because {string.Join("; ", Pauses)}",
+        _ => $"Survives a host: no, because {string.Join("; ", Obstacles)}",
+    };
+
+    /// <returns>Null if the app has no release.</returns>
+    public static async Task<HostSurvival?> ReadAsync(AppStore store, CancellationToken stop)
+    {
+        if ((await store.ReleasesAsync(stop)).LastOrDefault()?.Version is not { } app) return null;
+        var obstacles = new List<string>();
+        var pauses = new List<string>();
+        var nodes = await DatabaseReport.OrNullAsync(store.Client.ListAsync(Node.Resource, ListQuery.All, stop));
+        if (nodes?.Items.Count == 1) obstacles.Add("the cluster has one node");
+        foreach (var volume in AppVolume.AllOf(app))
+        {
+            var claim = await DatabaseReport.OrNullAsync(
+                store.Client.GetAsync<PersistentVolumeClaim>(store.Namespace, volume.Claim, stop));
+            if (claim is null) obstacles.Add($"the volume {volume.Name} may be on one node");
+            else if (await store.IsLocalAsync(claim, stop)) obstacles.Add($"the volume {volume.Name} is on one node");
+            else if (!claim.Spec.AccessModes.Any(mode => mode is "ReadWriteMany" or "ReadOnlyMany"))
+            {
+                obstacles.Add($"the volume {volume.Name} stays attached to a lost node until that is fenced");
+            }
+        }
+
+        foreach (var database in AppDatabase.AllOf(app))
+        {
+            if (await IsReplicatedAsync(store, database, stop)) continue;
+            obstacles.Add($"{database.Engine.Name} is a single instance");
+        }
+
+        var pods = await DatabaseReport.OrNullAsync(store.ListAsync(Pod.Resource, stop)) ?? [];
+        var webNodes = pods.Select(one => one.As<Pod>()).Where(pod => pod is { IsAlive: true, IsBound: true })
+            .Where(pod => pod.Metadata.Labels?.GetValueOrDefault(AppLabels.Process) == Procfile.Web)
+            .DistinctBy(pod => pod.Spec.NodeName).Count();
+        if (webNodes == 1) pauses.Add("web runs on one node, and must first start on another");
+        return new(obstacles, pauses);
+    }
+
+    public JsonObject ToJson() => new()
+    {
+        ["survives"] = Obstacles.Count == 0,
+        ["obstacles"] = new JsonArray([.. Obstacles.Select(one => (JsonNode)one)]),
+        ["pauses"] = new JsonArray([.. Pauses.Select(one => (JsonNode)one)]),
+    };
+
+    private static async Task<bool> IsReplicatedAsync(AppStore store, AppDatabase database, CancellationToken stop)
+    {
+        if (!database.IsExternal) return database.Settings.IsReplicated;
+        var server = await DatabaseReport.OrNullAsync(
+            store.Client.GetAsync<DatabaseServer>(store.Namespace, database.Name, stop));
+        return server?.Spec.Replicas > 1;
+    }
+}

@@ -1,0 +1,127 @@
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Resources;
+using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Locking;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Client;
+using ControlPlane.Health.Surveys;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Operations;
+
+/// <summary>Decides which claims the destruction of an app deletes, and takes their last backups.</summary>
+internal sealed class VolumeDestruction(ReleaseContext context, ReleaseLock held)
+{
+    private readonly List<string> _backedUp = [];
+    private List<AppVolume> _volumes = [];
+
+    private AppStore Store => context.Store;
+
+    /// <summary>Removes the claims that an app of the namespace names as existing ones.</summary>
+    /// <param name="doomed">What the destruction deletes.</param>
+    public async Task SelectAsync(List<ResourceKey> doomed, CancellationToken stop)
+    {
+        if (!doomed.Exists(key => key.Resource == PersistentVolumeClaim.Resource)) return;
+        _volumes = AppVolume.AllOf(await FindCurrentAsync(stop));
+        var deployments = await Store.Client.ListAsync(Deployment.Resource, new(Store.Namespace, AppLabels.App), stop);
+        var named = deployments.Items.SelectMany(one => AppVersion.AppliedSettingsOf(one.ToDocument()).Volumes)
+            .Select(volume => volume.Claim).OfType<string>()
+            .Union(_volumes.Where(volume => volume.IsExternal).Select(volume => volume.Claim));
+        foreach (var claim in named)
+        {
+            if (!doomed.Remove(Store.KeyOf(PersistentVolumeClaim.Resource, claim))) continue;
+            WarnOfKept(claim, "an app names it as an existing claim");
+        }
+    }
+
+    /// <summary>Backs an object up if it is a volume's claim. Call it once the app's workloads are deleted.</summary>
+    /// <returns>False if it must stay, because backups work in this cluster and this one has not.</returns>
+    public async Task<bool> TryBackUpAsync(ResourceKey key, CancellationToken stop)
+    {
+        if (key.Resource != PersistentVolumeClaim.Resource) return true;
+        if (!key.Name.StartsWith(AppVolume.PrefixOf(Store.Name), StringComparison.Ordinal)) return true;
+        if (_volumes.Exists(volume => volume.Claim == key.Name && volume.IsBackupDisabled)) return true;
+        var claim = await Store.Client.FindAsync<PersistentVolumeClaim>(key.Namespace, key.Name, stop);
+        if (claim is not { Status.Phase: ClaimPhase.Bound } || DisposableClaims.Includes(claim.Metadata)) return true;
+
+        await Poll.UntilAsync(() => IsUnusedAsync(key.Name, stop), ProcessFollower.PollInterval * 2, context.Timeout,
+            TimeProvider.System, stop);
+        var backups = new BackupRequests(Store, key.Name, held.KeepAsync);
+        try
+        {
+            var earlier = await backups.ListAsync(stop);
+            var hasWorked = earlier.Exists(one => one.Status.Phase == VolumeCopyPhase.Succeeded);
+            return Judge(await backups.RunAsync(context.Timeout, stop), hasWorked);
+        }
+        catch (ApiException rejected) when (rejected.Status.Code is 403 or 404 or 422)
+        {
+            WarnOfNoBackup(key.Name, rejected.Message);
+            return true;
+        }
+    }
+
+    /// <summary>Waits until the backed-up claims are gone, because the next deploy needs their names.</summary>
+    public Task WaitForDeletionAsync(CancellationToken stop) => Poll.UntilAsync(async () =>
+    {
+        var claims = await Store.ListAsync(PersistentVolumeClaim.Resource, stop);
+        return !claims.Any(claim => _backedUp.Contains(claim.Name));
+    }, ProcessFollower.PollInterval * 2, ReleaseLock.Duration, TimeProvider.System, stop);
+
+    private bool Judge(VolumeBackup backup, bool hasWorked)
+    {
+        var claim = backup.Spec.Claim;
+        var name = backup.Metadata.Name;
+        var status = backup.Status;
+        if (status.Phase == VolumeCopyPhase.Succeeded && !VolumeCopyMessage.IsIncomplete(status.Message))
+        {
+            if (status.Message is [_, ..]) context.Error.WriteLine($"warning: volumebackup/{name}: {status.Message}");
+            context.Out.WriteLine($"Backed up {claim}. To get it back, deploy the app, and run: "
+                + $"controlplane volume restore -n {Store.Namespace} {claim} --replace --backup {name}");
+            _backedUp.Add(claim);
+            return true;
+        }
+
+        if (status.Phase == VolumeCopyPhase.Failed && !hasWorked)
+        {
+            WarnOfNoBackup(claim, status.Message);
+            return true;
+        }
+
+        WarnOfKept(claim, status.CompletionTime is null ? $"volumebackup/{name} has not finished yet"
+            : $"its last backup did not work ({status.Message})");
+        return false;
+    }
+
+    // A write during the backup would be missing from it.
+    private async Task<bool> IsUnusedAsync(string claim, CancellationToken stop)
+    {
+        await held.KeepAsync(stop);
+        var pods = (await Store.ListAsync(Pod.Resource, stop)).Select(one => one.As<Pod>());
+        return pods.Where(pod => pod.Spec.Volumes.Any(volume => volume.PersistentVolumeClaim?.ClaimName == claim))
+            .All(ProcessFollower.HasExited);
+    }
+
+    private async Task<AppVersion?> FindCurrentAsync(CancellationToken stop)
+    {
+        try
+        {
+            return (await Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
+        }
+        catch (UserException)
+        {
+            // An app with a damaged release can be destroyed too.
+            return null;
+        }
+    }
+
+    private void WarnOfNoBackup(string claim, string? problem) =>
+        context.Error.WriteLine($"warning: {claim} is deleted without a last backup: {problem}");
+
+    private void WarnOfKept(string claim, string reason) => context.Error.WriteLine($"warning: the claim {claim} "
+        + $"stays, because {reason}. To delete it, run: controlplane delete pvc {claim} -n {Store.Namespace}");
+}

@@ -1,0 +1,100 @@
+using System.Text.RegularExpressions;
+using ControlPlane.Harness;
+
+namespace ControlPlane.Conformance.Deploy;
+
+public sealed class AppDataTests(ITestOutputHelper output) : IAsyncDisposable
+{
+    private const string SetUpBackups =
+        "mkdir backups; $CLI backup setup $PWD/backups --recipient $($CLI backup keygen backup.key)";
+
+    private readonly AppCluster _cluster = new(output);
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [SlowFact]
+    public async Task Replicas_with_uploads_lose_no_request_in_a_deploy_and_no_file_in_a_destroy()
+    {
+        _cluster.Registry.Add("library/busybox", BusyBoxImage.Build());
+        await _cluster.StartAsync();
+        await _cluster.ShellAsync(SetUpBackups);
+        _cluster.Write("Appfile.yaml", "processes: {web: {replicas: 3, volumes: {uploads: {path: /uploads}}}}");
+        const string Serve = "busybox httpd -f -p $PORT -h /uploads";
+        var first = await _cluster.DeployAsync("--from", "busybox", "--command", $"echo sun >/uploads/photo; {Serve}");
+        Assert.Matches("Survives a host: no, because .*the volume uploads is on one node", first);
+        Assert.DoesNotContain("not backed up", first);
+
+        var deploys = DeployTwiceAsync();
+        var pages = new HashSet<string>();
+        await Eventually.BecomesAsync(
+            async () => pages.Add(await _cluster.FetchAsync("/photo")), _ => deploys.IsCompleted);
+        await deploys;
+        Assert.Equal(["sun\n"], pages);
+        Assert.Contains("Survives a host: no", await _cluster.RunAsync(0, "app", "status", "-a", "shop"));
+
+        await DestroyAndRestoreAsync("--from", "busybox", "--command", Serve);
+        await UntilPageAsync("/photo", "sun\n");
+
+        async Task DeployTwiceAsync()
+        {
+            await _cluster.DeployAsync("--command", Serve);
+            Assert.Contains("Rolled back", await _cluster.RunAsync(1, "deploy", "shop", "--command", "exit 1"));
+        }
+    }
+
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "apps")]
+    public async Task A_generated_Django_project_keeps_its_rows_and_files_by_following_the_deploy()
+    {
+        await DjangoProject.GenerateAsync(_cluster.Directory);
+        _cluster.Registry.Add(DjangoProject.ImageName, await DjangoProject.BuildImageAsync(_cluster.Scratch));
+        await _cluster.StartAsync(nodeCount: 2);
+        await _cluster.ShellAsync($"{SetUpBackups}; kubectl cordon machine-1");
+        _cluster.Write("shop/views.py", """
+            from django.contrib.auth.models import User
+            from django.core.files.base import ContentFile
+            from django.core.files.storage import default_storage as files
+            from django.http import HttpResponse
+
+            def page(request):
+                if name := request.GET.get('add'):
+                    User.objects.create(username=name)
+                    files.save(name, ContentFile('photo'))
+                names = User.objects.order_by('id').values_list('username', flat=True)
+                return HttpResponse(' '.join(f'{name}:{files.exists(name)}' for name in names))
+
+            """);
+        var advice = await _cluster.DeployAsync("--dry-run");
+        foreach (Match step in Regex.Matches(advice, @"(?m)^  Append to (\S+):\n(?:    (.*\n))+"))
+        {
+            var lines = step.Groups[2].Captures.Select(line => line.Value);
+            File.AppendAllText(Path.Combine(_cluster.Directory, step.Groups[1].Value), string.Concat(lines));
+        }
+
+        Assert.DoesNotContain("erases", await _cluster.DeployAsync());
+        Assert.Equal("ann:True", await _cluster.FetchAsync("/?add=ann"));
+        await _cluster.RunAsync(0, "app", "config", "set", "-a", "shop", "A=1");
+        Assert.Equal("ann:True bob:True", await _cluster.FetchAsync("/?add=bob"));
+
+        await DestroyAndRestoreAsync();
+        await UntilPageAsync("/", "ann:True bob:True");
+
+        await _cluster.ShellAsync("$CLI volume backup shop.volume-data --name last");
+        _cluster.CutPower("machine-2");
+        await _cluster.ShellAsync("kubectl uncordon machine-1; kubectl delete node machine-2; "
+            + "$CLI volume restore shop.volume-data --replace --backup last");
+        await UntilPageAsync("/", "ann:True bob:True");
+    }
+
+    private async Task DestroyAndRestoreAsync(params string[] flags)
+    {
+        var destroyed = await _cluster.RunAsync(0, "app", "destroy", "-a", "shop", "--confirm", "shop");
+        var restore = Regex.Match(destroyed, "deploy the app, and run: controlplane (.*)").Groups[1].Value;
+        await _cluster.DeployAsync(flags);
+        await _cluster.RunAsync(0, restore.Split(' '));
+    }
+
+    private Task<string> UntilPageAsync(string path, string expected) =>
+        Eventually.BecomesAsync(() => _cluster.FetchAsync(path), page => page == expected);
+}

@@ -1,0 +1,256 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Resources;
+using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Operations;
+using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Rollouts;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Client.Yaml;
+using ControlPlane.Platform;
+using ControlPlane.Tests.Controllers;
+using ControlPlane.Tests.InMemory;
+
+namespace ControlPlane.Tests.Apps;
+
+/// <summary>No pod runs here, and the test plays the leader that ends a backup.</summary>
+public sealed class AppVolumeTests : IDisposable
+{
+    private const string Data = "volumes: {data: {path: /data}}";
+
+    private static readonly ResourceKey Claim = new(PersistentVolumeClaim.Resource, "ns", "shop.volume-data");
+
+    private readonly ControllerStage _stage = new(TimeProvider.System);
+    private readonly StringWriter _output = new();
+    private readonly FaultInjectingClient _client;
+    private readonly ReleaseContext _context;
+    private string _backupStatus = "{phase: Succeeded}";
+
+    public AppVolumeTests()
+    {
+        _client = new(Api) { AfterWrite = React };
+        var writer = new TerminalWriter(_output);
+        _context = new(new AppStore(_client, "ns", "shop"), null!, "dana", writer, writer, TimeSpan.FromSeconds(20));
+        if (Api.Find<StorageClass>(null, "local") is not null) return;
+        Api.Create(StorageClass.Resource, Yaml($$"""
+            metadata: {name: local, annotations: {{{StorageClass.DefaultAnnotation}}: "true"} }
+            provisioner: {{StorageClass.Local}}
+            allowVolumeExpansion: true
+            volumeBindingMode: WaitForFirstConsumer
+            """));
+    }
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    private TestApi Api => _stage.Api;
+
+    private string? Schedule =>
+        Api.Find(Claim)!.ToDocument().TextOrNull("metadata", "annotations", LocalVolumeAnnotations.BackupSchedule);
+
+    public void Dispose() => _output.Dispose();
+
+    [Fact]
+    public async Task A_volume_is_backed_up_by_default_and_follows_its_setting()
+    {
+        await ReleaseAsync("");
+        Assert.Equal("0 3 * * *", Schedule);
+        await ReleaseAsync(", backup: '@hourly'");
+        Assert.Equal("@hourly", Schedule);
+        await ReleaseAsync("");
+        Assert.Equal("0 3 * * *", Schedule);
+        await ReleaseAsync(", backup: false");
+        Assert.Null(Schedule);
+        Assert.DoesNotContain("warning", $"{_output}");
+    }
+
+    [Fact]
+    public async Task An_earlier_app_gets_a_warning_and_its_claim_keeps_a_users_schedule()
+    {
+        await ReleaseAsync("", DefaultsTable.Find("0.6"));
+        Assert.Null(Schedule);
+        Assert.Contains("warning: the volume data is not backed up: give it `backup:", $"{_output}");
+
+        Api.Patch(Claim, Yaml($"metadata: {{annotations: {{{LocalVolumeAnnotations.BackupSchedule}: '@weekly'}}}}"));
+        await ReleaseAsync("");
+        Assert.Equal("@weekly", Schedule);
+    }
+
+    [Theory]
+    [InlineData(true, "volume backups are off")]
+    [InlineData(false, "forbidden")]
+    public async Task A_release_and_a_destroy_go_on_without_storage_or_rights(bool isAllowed, string reason)
+    {
+        _backupStatus = "{phase: Failed, message: volume backups are off}";
+        await ReleaseAsync("");
+        Bind();
+        _client.Reject = (_, key) => isAllowed || key.Resource != VolumeBackup.Resource ? null
+            : ApiErrors.Forbidden(key.Resource, key.Name, "no role");
+
+        await ReleaseAsync("");
+        Assert.Matches($"Released v2\nwarning: the volume data is not backed up: .*{reason}", $"{_output}");
+        Assert.True(await IsDestroyedAsync());
+        Assert.Matches($"deleted without a last backup: .*{reason}", $"{_output}");
+    }
+
+    [Theory]
+    [InlineData("{phase: Succeeded}", true, "volume restore -n ns shop.volume-data --replace --backup shop.volume-")]
+    [InlineData("{phase: Failed, message: no space}", false, "stays, because its last backup did not work (no space)")]
+    [InlineData("{phase: Succeeded, message: 'incomplete: ./a moved'}", false, "stays, because")]
+    public async Task Where_backups_work_a_claim_is_destroyed_only_after_one(string status, bool isGone, string line)
+    {
+        await ReleaseAsync("");
+        Bind();
+        await ReleaseAsync("");
+        Assert.Contains("volume data: backed up", $"{_output}");
+
+        _backupStatus = status;
+        Assert.Equal(isGone, await IsDestroyedAsync());
+        Assert.Contains(line, $"{_output}");
+    }
+
+    [Fact]
+    public async Task A_volume_grows_and_never_shrinks()
+    {
+        await ReleaseAsync("");
+        Bind();
+        await ReleaseAsync(", size: 5Gi");
+        await ReleaseAsync("");
+        await ReleaseAsync(", size: 2Gi");
+        Assert.Equal("5Gi", Api.Find(Claim)!.ToDocument().Text("spec", "resources", "requests", "storage"));
+        Assert.Contains("does not get 2Gi: it has 5Gi, and a claim cannot shrink", $"{_output}");
+    }
+
+    [Fact]
+    public async Task A_claim_that_a_restore_has_created_becomes_the_apps()
+    {
+        CreateClaim(Claim.Name, "ReadWriteOnce", "local");
+        await ReleaseAsync("");
+        Assert.Equal(Claim, Assert.Single(await _context.Store.ListAsync(Claim.Resource, Stop)).Key);
+    }
+
+    [Fact]
+    public async Task An_existing_claim_is_required_mounted_and_spared()
+    {
+        var missing = await Assert.ThrowsAsync<UserException>(() => ReleaseAsync(", claim: nfs"));
+        Assert.Contains("volumes.data.claim is \"nfs\", which the namespace ns does not have", missing.Message);
+
+        await ReleaseAsync("");
+        Assert.Equal("Survives a host: no, because the volume data is on one node", await SurvivalAsync());
+        CreateClaim("nfs", "ReadWriteMany", "");
+        await ReleaseAsync(", claim: nfs");
+        var pod = Api.All<Deployment>("ns").Single().Spec.Template.Spec;
+        Assert.Equal("nfs", pod.Volumes.Single().PersistentVolumeClaim!.ClaimName);
+        Assert.Equal("Survives a host: yes", await SurvivalAsync());
+
+        await ReleaseAsync($", claim: {Claim.Name}");
+        Assert.False(await IsDestroyedAsync());
+    }
+
+    [Fact]
+    public async Task Each_single_database_is_named()
+    {
+        var app = App("databases: {postgres: {version: 17, replicas: 3}, redis: {version: 8}}");
+        var release = new AppRelease(1, app, "", "").ToConfigMap(_context.Store);
+        await _context.Store.CreateAsync(ConfigMap.Resource, release, Stop);
+        Assert.Equal("Survives a host: no, because redis is a single instance", await SurvivalAsync());
+    }
+
+    [Theory]
+    [InlineData($"replicas: 3, {Data}", $"replicas: 3, {Data}", "0.7", false)]
+    [InlineData($"replicas: 3, {Data}", $"replicas: 3, {Data}", "0.6", true)]
+    [InlineData(Data, $"replicas: 3, {Data}", "0.7", true)]
+    [InlineData($"replicas: 3, {Data}", $"replicas: 1, {Data}", "0.7", true)]
+    [InlineData("replicas: 3", $"replicas: 3, {Data}", "0.7", true)]
+    public void Pods_overlap_only_on_a_volume_that_they_already_share(string old, string next, string row, bool stops)
+    {
+        var defaults = DefaultsTable.Find(row)!;
+        var running = App($"processes: {{web: {{{old}}}}}").WithDefaults(defaults).DeploymentOf("web", null);
+        var wanted = App($"processes: {{web: {{{next}}}}}").WithDefaults(defaults).DeploymentOf("web", running);
+        Assert.Equal(stops, wanted.Text("spec", "strategy", "type") == "Recreate");
+        var filled = wanted.TextOrNull("spec", "template", "metadata", "annotations", AgentAnnotations.FillVolumes);
+        Assert.Equal(row == "0.7" ? "data" : null, filled);
+    }
+
+    [Theory]
+    [InlineData("{path: /d, backup: true}", "data.backup is true; it must be a cron expression")]
+    [InlineData("{path: /d, claim: A b}", "data.claim is \"A b\"; it must be the name of a claim")]
+    [InlineData("{path: /d, claim: nfs, size: 1Gi}", "data.size excludes claim")]
+    [InlineData("{path: /d, claim: nfs}", "volumes.data.claim differs between the processes")]
+    [InlineData("{path: /d, backup: '@daily'}", "volumes.data.backup differs between the processes")]
+    public void An_invalid_volume_is_named(string entry, string message)
+    {
+        const string Run = "run: {volumes: {data: {path: /d, backup: false}}}";
+        var error = Assert.Throws<UserException>(
+            () => App($"processes: {{web: {{volumes: {{data: {entry}}}}}, {Run}}}"));
+        Assert.Contains(message, error.Message);
+    }
+
+    [Fact]
+    public void A_promotion_keeps_the_targets_claim_in_every_process()
+    {
+        var source = App($"processes: {{web: {{{Data}}}, run: {{{Data}}}}}");
+        var target = App("processes: {web: {volumes: {data: {path: /data, claim: nfs}}}}");
+        Assert.Equal(["nfs"], (target with { Settings = Promotion.Merge(source, target) }).Claims);
+    }
+
+    private static JsonObject Yaml(string text) => YamlDocuments.Read(text, "test")[0].Root.DeepClone().AsObject();
+
+    private static AppVersion App(string appfile) =>
+        new("shop", "ns", "image", new Dictionary<string, string> { ["web"] = "serve" }, 8080)
+        {
+            Settings = AppSettings.Validate(Yaml(appfile), ["web"]),
+            IsHeadless = true,
+        };
+
+    private Task<AppRelease> ReleaseAsync(string fields, AppDefaults? defaults = null)
+    {
+        var app = App($"processes: {{web: {{replicas: 0, volumes: {{data: {{path: /data{fields}}}}}}}}}");
+        var request = new ReleaseRequest(app.WithDefaults(defaults ?? DefaultsTable.Newest), [], "");
+        return new AppReleaser(_context).ReleaseAsync(() => Task.FromResult(request), Stop);
+    }
+
+    private async Task<bool> IsDestroyedAsync()
+    {
+        var destruction = new VolumeDestruction(_context, await new AppReleaser(_context).LockAsync(Stop));
+        List<ResourceKey> doomed = [Claim];
+        await destruction.SelectAsync(doomed, Stop);
+        return doomed.Count > 0 && await destruction.TryBackUpAsync(Claim, Stop);
+    }
+
+    private async Task<string> SurvivalAsync() => (await HostSurvival.ReadAsync(_context.Store, Stop))!.Line;
+
+    private void CreateClaim(string name, string mode, string className) => Api.Create(Claim.Resource, Yaml($$"""
+        metadata: {name: {{name}}, namespace: ns}
+        spec: {accessModes: [{{mode}}], storageClassName: "{{className}}", resources: {requests: {storage: 1Gi} } }
+        """));
+
+    private void Bind()
+    {
+        _client.AfterWrite = key =>
+        {
+            React(key);
+            Api.Patch(Claim, Yaml("status: {phase: Bound}"), "status");
+        };
+        _client.AfterWrite(Claim);
+    }
+
+    private void React(ResourceKey key)
+    {
+        if (key.Resource == Deployment.Resource) _stage.Run("wait 0");
+        foreach (var backup in Api.All(VolumeBackup.Resource).Where(one => one.As<VolumeBackup>().Status.Phase is null))
+        {
+            var status = Yaml(_backupStatus);
+            status["completionTime"] = Timestamps.Format(TimeProvider.System.GetUtcNow());
+            Api.Patch(backup.Key, new JsonObject { ["status"] = status }, "status");
+        }
+    }
+}

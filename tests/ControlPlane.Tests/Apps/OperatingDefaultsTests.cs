@@ -1,0 +1,128 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Usage;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Apps.Builds;
+using ControlPlane.Apps.Operations;
+using ControlPlane.Apps.Planning;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Client.Yaml;
+
+namespace ControlPlane.Tests.Apps;
+
+public sealed class OperatingDefaultsTests
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
+
+    [Theory]
+    [InlineData("{}", "0.7", true)]
+    [InlineData("{}", "0.6", false)]
+    [InlineData("{health: false}", "0.7", false)]
+    public void A_web_process_without_any_response_is_restarted_after_minutes(string web, string row, bool restarts)
+    {
+        var app = App($"processes: {{web: {web}}}").WithDefaults(DefaultsTable.Find(row)!);
+        var template = PodOf(app.DeploymentOf("web", null).Object("spec", "template")!);
+        var probes = ((string[])["a", "b", "c"]).Select(uid => LivenessProbes.Of(
+            template with { Metadata = template.Metadata with { Uid = uid } }, template.Spec.Containers[0]))
+            .OfType<Probe>().ToList();
+
+        Assert.Equal(restarts ? 3 : 0, probes.DistinctBy(probe => probe.PeriodSeconds).Count());
+        Assert.All(probes, probe => Assert.True(probe.HttpGet!.AcceptsAnyStatus));
+        Assert.All(probes, probe => Assert.InRange((probe.PeriodSeconds * probe.FailureThreshold)!.Value, 120, 300));
+    }
+
+    [Theory]
+    [InlineData("{}", "0.7", 3600L, 3900)]
+    [InlineData("{}", "0.6", null, 300)]
+    [InlineData("{timeout: 2h}", "0.6", 7200L, 7500)]
+    public void A_migration_has_its_own_limit_from_its_start(string release, string row, long? ofPod, long ofJob)
+    {
+        var job = App($"processes: {{release: {release}}}").WithDefaults(DefaultsTable.Find(row)!).ReleaseJob(Timeout);
+        Assert.Equal(ofPod, job.Number("spec", "template", "spec", "activeDeadlineSeconds"));
+        Assert.Equal(ofJob, job.Number("spec", "activeDeadlineSeconds"));
+    }
+
+    [Fact]
+    public void A_build_requests_its_time() =>
+        Assert.Equal(600, AppBuild.PodOf(App("{}"), null, Timeout).Number("spec", "activeDeadlineSeconds"));
+
+    [Fact]
+    [Trait("FeatureOff", "eviction-order"), Trait("FeatureOn", "eviction-order")]
+    public void A_build_is_evicted_first_and_a_database_last()
+    {
+        var app = App("databases: {postgres: {version: 17}}");
+        var database = AppDatabase.AllOf(app)[0].NewObjects().Single(one => one.Text("kind") == "StatefulSet");
+        Pod[] pods =
+        [
+            PodOf(AppBuild.PodOf(app, "cache", Timeout)),
+            PodOf(app.DeploymentOf("web", null).Object("spec", "template")!),
+            PodOf(database.Object("spec", "template")!),
+        ];
+        var enabled = new ClusterSettings(new Dictionary<string, string> { ["eviction-order"] = "true" });
+
+        Assert.Equal([0, 1, 2], pods.Select(pod => EvictionManager.RankOf(pod, enabled)));
+        Assert.Equal([0, 0, 0], pods.Select(pod => EvictionManager.RankOf(pod, ClusterSettings.Absent)));
+    }
+
+    [Theory]
+    [InlineData("30 2 * * *", "once")]
+    [InlineData("@daily", "once")]
+    [InlineData("*/5 * * * *", null)]
+    [InlineData("0 0-23 * * *", null)]
+    [InlineData("@hourly", null)]
+    public void Only_a_fixed_local_time_runs_once_when_the_clocks_change(string schedule, string? expected)
+    {
+        var job = CronJobOf($"schedule: '{schedule}', timeZone: Europe/Paris", CronJobOf("schedule: '0 2 * * *'"));
+        Assert.Equal(expected, job.TextOrNull("metadata", "annotations", CronClock.ClockChangesAnnotation));
+        var frequent = CronJobOf("schedule: '* * * * *', timeZone: Europe/Paris", job);
+        Assert.Null(frequent.At("metadata", "annotations", CronClock.ClockChangesAnnotation));
+    }
+
+    [Fact]
+    public void A_schedule_is_retried_only_while_its_setting_asks_for_that()
+    {
+        var job = CronJobOf("schedule: '@daily', retries: 2, timeout: 10m");
+        var spec = job.Object("spec", "jobTemplate", "spec")!;
+        Assert.Equal((2, 600), (spec.Number("backoffLimit"), spec.Number("activeDeadlineSeconds")));
+
+        CronJobOf("schedule: '@daily'", job);
+        Assert.Equal((0, 86_400), (spec.Number("backoffLimit"), spec.Number("activeDeadlineSeconds")));
+        spec["backoffLimit"] = 5L;
+        CronJobOf("schedule: '@daily'", job);
+        Assert.Equal(5, spec.Number("backoffLimit"));
+    }
+
+    [Fact]
+    public void A_changed_variable_of_the_build_draws_a_warning_through_later_changes()
+    {
+        var flags = new Dictionary<string, string> { [DeployFlags.Base] = "node:lts" };
+        var built = App("build: {config: [API_URL]}") with { Flags = flags };
+        Assert.Empty(BuiltInConfig.WarningsOf(BuiltInConfig.Mark(built, Yaml("{}"), Yaml("OTHER: a"))));
+
+        var stale = BuiltInConfig.Mark(built, Yaml("API_URL: a"), Yaml("API_URL: b"));
+        var later = BuiltInConfig.Mark(stale, Yaml("API_URL: b"), Yaml("{API_URL: b, OTHER: a}"));
+        Assert.Contains("built with an earlier value of API_URL", Assert.Single(BuiltInConfig.WarningsOf(later)));
+    }
+
+    private static JsonObject Yaml(string text) => YamlDocuments.Read(text, "test")[0].Root.DeepClone().AsObject();
+
+    private static Pod PodOf(JsonObject document) => JsonSerializer.Deserialize(document, Pod.TypeInfo)!;
+
+    private static JsonObject CronJobOf(string fields, JsonObject? existing = null)
+    {
+        var app = App($"schedules: {{nightly: {{command: x, {fields}}}}}");
+        return AppSchedules.CronJobOf(app, app.Settings.Schedules[0], existing);
+    }
+
+    private static AppVersion App(string appfile) =>
+        new("shop", "ns", "image", new Dictionary<string, string> { ["web"] = "serve", ["release"] = "migrate" }, 8080)
+        {
+            Settings = AppSettings.Validate(Yaml(appfile), ["web", "release"]),
+            CheckedHost = "shop.test",
+        };
+}
