@@ -20,6 +20,18 @@ internal readonly partial record struct Inodes(long Total, long Free)
         return isKnown ? new(status[total], status[available]) : default;
     }
 
+    /// <summary>Whether two existing paths are on one file system. False if that is unknown.</summary>
+    public static bool AreShared(string path, string other)
+    {
+        // The indexes of f_blocks and f_fsid. Some file systems, such as NFS, have no ID.
+        const int size = 2, id = 8;
+        var first = new long[16];
+        var second = new long[16];
+        if (!OperatingSystem.IsLinux() || FileSystemStatus(path, first) != 0) return false;
+        if (FileSystemStatus(other, second) != 0) return false;
+        return first[id] == second[id] && (first[id] != 0 || first[size] == second[size]);
+    }
+
     [LibraryImport("libc", EntryPoint = "statvfs", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int FileSystemStatus(string path, [Out] long[] status);
 }

@@ -6,9 +6,11 @@ using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Following;
@@ -110,10 +112,11 @@ internal static class DatabaseDestruction
     /// <summary>
     /// Disconnects the clients of the app's PostgreSQL, and archives their last commits. A failure of that only warns.
     /// </summary>
-    /// <param name="doomed">What the caller deletes next. Nothing happens unless that includes PostgreSQL.</param>
+    /// <param name="doomed">What the caller deletes next. Warns of its claims without a safe backup.</param>
     public static async Task FlushBeforeDestroyAsync(
         AppSession app, ReleaseLock held, List<ResourceKey> doomed, CancellationToken stop)
     {
+        await WarnOfUnsafeBackupsAsync(app, doomed, stop);
         var store = app.Store;
         var engine = DatabaseEngine.Postgres;
         var key = store.KeyOf(StatefulSet.Resource, DatabaseObjects.NameOf(store.Name, engine));
@@ -138,6 +141,17 @@ internal static class DatabaseDestruction
         {
             await database.RunOrWarnAsync("disconnect", "clients may still be connected", DisconnectTimeout, stop);
             await database.FlushAsync(stop);
+        }
+    }
+
+    private static async Task WarnOfUnsafeBackupsAsync(AppSession app, List<ResourceKey> doomed, CancellationToken stop)
+    {
+        foreach (var key in doomed.Where(key => key.Resource == PersistentVolumeClaim.Resource))
+        {
+            var claim = await app.Store.Client.FindAsync<PersistentVolumeClaim>(key.Namespace, key.Name, stop);
+            if (claim?.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.BackupUnsafe) != true) continue;
+            app.Terminal.Error.WriteLine($"warning: the backups of {key.Name} are not safe, so the claim "
+                + $"{key.Name}.deleted-TIME will keep its data for {PreviousClaim.RetentionDays} days");
         }
     }
 }

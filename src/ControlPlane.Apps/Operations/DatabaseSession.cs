@@ -164,6 +164,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     /// <exception cref="UserException">It is missing, or this database could not start on it.</exception>
     public async Task CheckBackupAsync(string given, CancellationToken stop)
     {
+        if (PreviousClaim.OriginalOf(given) == Claim) return;
         var parts = given.Split('/', 2);
         var backup = await Store.Client.GetAsync<VolumeBackup>(
             parts.Length > 1 ? parts[0] : Store.Namespace, parts[^1], stop);

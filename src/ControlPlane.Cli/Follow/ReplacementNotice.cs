@@ -34,11 +34,7 @@ internal sealed class ReplacementNotice(Cluster cluster, string claimName, Termi
                     + "kept only if the namespace's quotas have room for the difference");
             }
 
-            if (!isUndo)
-            {
-                terminal.Error.WriteLine("warning: only one copy is kept, so this deletes the data from before the "
-                    + $"restore of {previous.Metadata.CreationTimestamp:u}");
-            }
+            if (!isUndo) await PrintFateOfAsync(previous, claim, stop);
         }
         catch (ApiException rejection) when (rejection.Status.Code is 400 or 403 or 409 or 422)
         {
@@ -58,6 +54,24 @@ internal sealed class ReplacementNotice(Cluster cluster, string claimName, Termi
 
         terminal.Out.WriteLine($"The claim {PreviousName} keeps the replaced data for {PreviousClaim.RetentionDays} "
             + $"days. To return to it, run: {undo}");
+    }
+
+    private async Task PrintFateOfAsync(
+        PersistentVolumeClaim previous, PersistentVolumeClaim claim, CancellationToken stop)
+    {
+        var data = $"the data from before the restore of {previous.Metadata.CreationTimestamp:u}";
+        try
+        {
+            var earlier = await cluster.Client.CreateAsync<PersistentVolumeClaim>(
+                cluster.Namespace, PreviousClaim.EarlierDocumentOf(claim, previous), stop, new(DryRun: true));
+            terminal.Out.WriteLine($"The claim {earlier.Metadata.Name} will keep {data}, and --backup can name it");
+        }
+        catch (ApiException rejection) when (rejection.Status.Code is 400 or 403 or 409 or 422)
+        {
+            var all = await cluster.Client.ListAsync<PersistentVolumeClaim>(new(cluster.Namespace), stop);
+            var loss = PreviousClaim.IsOldest(previous, claim, all) ? $"the current data, and keeps {data}" : data;
+            terminal.Error.WriteLine($"warning: another copy has no room, so this deletes {loss}: {rejection.Message}");
+        }
     }
 
     private Task<PersistentVolumeClaim?> FindAsync(string name, CancellationToken stop) =>

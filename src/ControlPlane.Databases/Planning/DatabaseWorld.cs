@@ -62,6 +62,10 @@ internal sealed record DatabaseWorld(
         Snapshot.Find(PersistentVolumeClaim.Resource, PreviousClaim.NameOf(Database.Claim)) is { } previous
         && IsOwnedBy(previous, ClaimOf(First)) ? previous : null;
 
+    /// <summary>The claims with the data from before each recent restore.</summary>
+    public IEnumerable<JsonObject> ReplacedData => Snapshot.All(PersistentVolumeClaim.Resource).Where(claim =>
+        PreviousClaim.OriginalOf(claim.Text("metadata", "name")) == Database.Claim && IsOwnedBy(claim, ClaimOf(First)));
+
     public JsonObject? Credentials => Snapshot.Find(Secret.Resource, Declared.Name);
 
     public JsonObject? MemberSecret => Snapshot.Find(Secret.Resource, Declared.Members.SharedName);

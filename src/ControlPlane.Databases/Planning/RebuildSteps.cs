@@ -26,7 +26,7 @@ internal static class RebuildSteps
 
         if (world.Operation.Stage == DatabaseStage.Starting)
         {
-            var isKept = member == DatabaseMembers.First ? world.PreviousData is not null
+            var isKept = member == DatabaseMembers.First ? world.ReplacedData.Any()
                 : world.KeepsReplacedData(member);
             return IfOtherHasAllRows(world, member, isKept && world.Request.Discard != true
                 ? MemberSteps.KeepReplacedData($"member {member}", "add --discard")

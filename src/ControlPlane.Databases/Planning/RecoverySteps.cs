@@ -54,7 +54,7 @@ internal static class RecoverySteps
     public static DatabaseStep Discard(DatabaseWorld world)
     {
         if (world.VolumeBeforeRestore is not null) return RebuildSteps.UnfinishedRestore;
-        List<DatabaseStep?> steps = [Delete(PersistentVolumeClaim.Resource, world.PreviousData)];
+        List<DatabaseStep?> steps = [.. world.ReplacedData.Select(one => Delete(PersistentVolumeClaim.Resource, one))];
         foreach (var member in DatabaseMembers.Added)
         {
             // A member whose volume is full runs, but is not ready.

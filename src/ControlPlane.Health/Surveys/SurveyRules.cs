@@ -15,7 +15,7 @@ internal static class SurveyRules
     public static IReadOnlyList<SurveyRule> All { get; } =
     [
         .. MemberRules.All, .. AgentRules.All, .. HostRules.All, .. StoreRules.All, .. CertificateRules.All,
-        .. ImageRules.All, .. BackupRules.All, .. ConfigurationRules.All,
+        .. ImageRules.All, .. BackupRules.All, .. StorageRules.All, .. ConfigurationRules.All,
     ];
 
     /// <summary>Returns the name of the rule in a problem's ID, which is <c>RULE</c> or <c>RULE:KEY</c>.</summary>

@@ -12,6 +12,24 @@ internal sealed class BackupConfiguration(
 
     public bool HasFlags => clusterFlags is not null || volumeFlags is not null;
 
+    /// <summary>The locations of both kinds of backups. Empty if the Secret is invalid.</summary>
+    public List<BackupLocation> Locations
+    {
+        get
+        {
+            try
+            {
+                var setup = Setup;
+                BackupLocation?[] both = [ClusterOf(setup)?.Location, VolumesOf(setup)?.Location];
+                return [.. both.OfType<BackupLocation>()];
+            }
+            catch (InputException)
+            {
+                return [];
+            }
+        }
+    }
+
     /// <summary>Returns null if the cluster is not backed up.</summary>
     /// <exception cref="InputException">The Secret was edited, and is invalid.</exception>
     public BackupSettings? ClusterOf(BackupSetup setup)

@@ -17,7 +17,8 @@ namespace ControlPlane.Server.Backups;
 /// next leader continues the schedule.
 /// </summary>
 internal sealed class BackupScheduler(BackupConfiguration configuration, BackupSources sources,
-    BackupOwnerRecord owners, IResourceClient client, TimeProvider time, ILogger logger) : IController
+    BackupOwnerRecord owners, BackupDirectories directories, IResourceClient client, TimeProvider time, ILogger logger)
+    : IController
 {
     public static readonly ResourceKey StatusKey = new(ConfigMap.Resource, "kube-system", "controlplane-backup");
     public static readonly TimeSpan RetryInterval = TimeSpan.FromMinutes(5);
@@ -123,12 +124,17 @@ internal sealed class BackupScheduler(BackupConfiguration configuration, BackupS
         try
         {
             var owner = await owners.GetAsync(client, stop);
+            var directory = await directories.UpdateAsync(settings.Location, client, stop);
+            var target = TargetOf(settings);
             var (name, problem) = await new BackupWriter(settings, sources, time, logger).WriteAsync(owner.Id, stop);
             _status["lastSuccessTime"] = Timestamps.Format(time.GetUtcNow());
             _status["lastName"] = name;
-            _status["lastTarget"] = _target;
+            _status["lastTarget"] = target;
+            _status.Remove("lastWarning");
             _failedAt = null;
-            return problem;
+            var fault = BackupDirectories.Describe(directory.Fault, settings.Location);
+            if (directory.Fault == DirectoryFault.Store) _status["lastWarning"] = fault;
+            return directory.LacksMount ? fault : problem;
         }
         catch (Exception failure)
         {
@@ -139,6 +145,10 @@ internal sealed class BackupScheduler(BackupConfiguration configuration, BackupS
             return $"cannot write a backup to {settings.Location}: {failure.Message}";
         }
     }
+
+    // When a mount vanishes or returns, the last backup is not in the directory.
+    private string TargetOf(BackupSettings settings) => directories.ChangedAt(settings.Location) is { } changedAt
+        ? $"{_target} since {Timestamps.Format(changedAt)}" : _target;
 
     private void SetOutcome(string? error, string version)
     {
@@ -157,7 +167,7 @@ internal sealed class BackupScheduler(BackupConfiguration configuration, BackupS
     // A last time in the future comes from a wrong clock, and must not suspend backups.
     private bool IsDue(BackupSettings settings, DateTimeOffset now) => _failedAt is { } failed
         ? time.GetUptime() >= _retryAt || now >= settings.NextAfter(failed)
-        : _status.Text("lastTarget") != _target || !_status.TryGetTime(out var last, "lastSuccessTime")
+        : _status.Text("lastTarget") != TargetOf(settings) || !_status.TryGetTime(out var last, "lastSuccessTime")
             || last > now + RetryInterval || now >= settings.NextAfter(last);
 
     private async Task RecordAsync(CancellationToken stop)

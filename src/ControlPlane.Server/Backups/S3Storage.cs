@@ -11,8 +11,7 @@ namespace ControlPlane.Server.Backups;
 /// <summary>Stores backups in S3 or a compatible service.</summary>
 internal sealed class S3Storage : IBackupStorage
 {
-    // S3 allows 10,000 parts, so a backup may have 156 GiB.
-    private const int PartBytes = 16 << 20;
+    private const int PartBytesMin = 16 << 20, PartsPerSize = 1000, DoublingsMax = 6;
 
     private readonly S3Location _location;
     private readonly S3Timeouts _timeouts;
@@ -49,19 +48,27 @@ internal sealed class S3Storage : IBackupStorage
 
     private string Bucket => _location.Bucket;
 
+    /// <summary>
+    /// S3 allows 10,000 parts, and the size of a stream is unknown. So parts grow, until they reach its limit of 5 TB.
+    /// </summary>
+    public static int PartBytesOf(int index) => PartBytesMin << Math.Min(index / PartsPerSize, DoublingsMax);
+
     public async Task WriteAsync(string name, Stream content, CancellationToken stop)
     {
         var key = _location.Prefix + name;
         var upload = await _requests.SendAsync(token => _client.InitiateMultipartUploadAsync(Bucket, key, token), stop);
         try
         {
-            var part = new byte[PartBytes];
+            var part = new byte[PartBytesOf(0)];
             var parts = new List<PartETag>();
             var totalBytes = 0L;
-            while (await content.ReadAtLeastAsync(part, PartBytes, throwOnEndOfStream: false, stop) is > 0 and var size)
+            while (true)
             {
+                var size = await content.ReadAtLeastAsync(part, part.Length, throwOnEndOfStream: false, stop);
+                if (size == 0) break;
                 parts.Add(await UploadAsync(key, upload.UploadId, parts.Count + 1, new(part, 0, size), stop));
                 totalBytes += size;
+                if (PartBytesOf(parts.Count) > part.Length) part = new byte[PartBytesOf(parts.Count)];
             }
 
             await CompleteAsync(key, upload.UploadId, parts, totalBytes, stop);

@@ -19,7 +19,6 @@ using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
-using ControlPlane.Server.Backups;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Notifications;
 using ControlPlane.Server.Security;
@@ -37,6 +36,7 @@ internal sealed class ServerHost : IAsyncDisposable
     private readonly ApiServerHost _api;
     private readonly TaskSupervisor _tasks;
     private readonly MesosHost? _mesos;
+    private readonly ServerBackups _backups;
     private readonly ServerAccess _access;
     private readonly ProblemSource _problems;
     private DashboardHost? _dashboard;
@@ -49,10 +49,8 @@ internal sealed class ServerHost : IAsyncDisposable
         _api = api;
         _mesos = mesos;
         Identity = identity;
-        var backups = new BackupConfiguration(
-            settings.Backups, settings.VolumeBackups, () => api.FindLocally(BackupSetup.Key));
-        var backupOwners = new BackupOwnerRecord(() => opened.Id);
-        ServerMetrics.AddTo(api, settings, identity, backups);
+        _backups = new ServerBackups(api, opened, settings);
+        ServerMetrics.AddTo(api, settings, identity, _backups.Configuration, _backups.Directories);
         // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
         PluginHost NewPluginHost(ControllerContext context) => new(context, new PluginHostOptions(
             settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
@@ -68,17 +66,8 @@ internal sealed class ServerHost : IAsyncDisposable
         var surveys = new SurveyMonitor(stop => OwnSurvey.ReadAsync(Url, identity, stop), TimeProvider.System);
         _access = new ServerAccess(api, opened.Store, identity, surveys);
         others.Add(context => new NotificationController(context, _access, surveys, () => api.Kinds));
-        var volumeMetrics = new VolumeBackupMetrics(api.Metrics);
-        others.Add(context => new VolumeCopyController(context, api, backups, backupOwners, volumeMetrics));
+        others.AddRange(_backups.ControllersOf(identity, log));
         others.Add(context => new DatabaseController(context, new DatabaseHooks(api).ExecAsync, () => opened.Id));
-        if (opened.Member is { } member)
-        {
-            var sources = new BackupSources(
-                member.WriteSnapshotAsync, identity.ReadFiles, api.Images!.FetchAllAsync, api.Images!.TryRepairAsync);
-            others.Add(context =>
-                new BackupScheduler(backups, sources, backupOwners, context.Client, TimeProvider.System, log));
-        }
-
         var caches = new SharedCaches(api.Client, TimeProvider.System, log.For("controllers"));
         Task LeadAsync(long term, CancellationToken ended) => new ControllerRuntime(
             api.Client.InTerm(term),
@@ -99,6 +88,7 @@ internal sealed class ServerHost : IAsyncDisposable
         _tasks = new(log, TimeProvider.System);
         _problems = new(api, _access, surveys, _tasks);
         StartGcTasks();
+        _backups.Start(_tasks);
         _tasks.Run("health-survey", surveys.RunAsync);
         _tasks.Every("suspect-pings", SuspectList.RefuteInterval, stopping => SuspectList.RefuteAsync(
             api.FindLocally(SuspectList.Key), api.Pings, api.Client, TimeProvider.System, stopping));

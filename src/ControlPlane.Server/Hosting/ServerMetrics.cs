@@ -12,8 +12,8 @@ namespace ControlPlane.Server.Hosting;
 /// <summary>The metrics of a server's process, disk, certificates and backups.</summary>
 internal static class ServerMetrics
 {
-    public static void AddTo(
-        ApiServerHost api, ServerSettings settings, PkiDirectory identity, BackupConfiguration backups)
+    public static void AddTo(ApiServerHost api, ServerSettings settings, PkiDirectory identity,
+        BackupConfiguration backups, BackupDirectories directories)
     {
         var page = api.Metrics;
         var disk = new DriveInfo(Path.GetFullPath(settings.DataDirectory));
@@ -49,6 +49,10 @@ internal static class ServerMetrics
             () => double.TryParse(Backup().Text("intervalSeconds"), out var seconds) ? seconds : null);
         page.Add("controlplane_backup_failing", "1 if the last backup failed.",
             () => Backup() is { } status ? Math.Sign(status.Text("lastError").Length) : null);
+        page.Add("controlplane_backup_directory_problem", "1 if backups are not safe in this server's directory.",
+            "cause", () => directories.Faults.Select(fault => ($"{fault}".ToLowerInvariant(), 1.0)));
+        page.Add("controlplane_backup_directory_checksum", "A checksum of that directory's marker.",
+            () => directories.Checksum);
 
         JsonObject? Backup() => api.FindLocally(BackupScheduler.StatusKey).Object("data");
     }

@@ -44,7 +44,9 @@ internal sealed class ClaimBackups(
     /// Deletes each file that has this cluster's owner ID, is beyond the retention, and is neither the last nor the
     /// last complete backup of its claim's UID. Returns a problem, or null.
     /// </summary>
-    public async Task<string?> PruneAsync(IResourceClient client, Namespace team, string newestFile)
+    /// <param name="lacksMount">Whether a file that is missing may be on the mount, so that its object stays.</param>
+    public async Task<string?> PruneAsync(
+        IResourceClient client, Namespace team, string newestFile, bool lacksMount = false)
     {
         var retention = settings.Retention;
         if (team.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupRetention) is { } text)
@@ -74,7 +76,7 @@ internal sealed class ClaimBackups(
             // A restored cluster has objects whose files were pruned since.
             var backups = await BackupsAsync(client, team);
             var missing = backups.Select(backup => BackupName.Parse(backup.Key)).OfType<BackupName>().Except(files);
-            var lost = Expired([.. own, .. missing], newest, incomplete, retention).Except(files);
+            var lost = lacksMount ? [] : Expired([.. own, .. missing], newest, incomplete, retention).Except(files);
 
             // Objects go before files, so that an interruption leaves no VolumeBackup that cannot be restored.
             foreach (var old in expired.Concat(lost).SelectMany(file => backups[prefix + file.Text]))

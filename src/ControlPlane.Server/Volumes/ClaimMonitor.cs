@@ -14,10 +14,11 @@ using ControlPlane.Controllers.Runtime;
 using ControlPlane.Health.Objects;
 using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
+using ControlPlane.Server.Backups;
 
 namespace ControlPlane.Server.Volumes;
 
-/// <summary>Starts scheduled backups, deletes expired previous claims, and reports claims on lost nodes.</summary>
+/// <summary>Starts scheduled backups, keeps and expires earlier data, and reports claims on lost nodes.</summary>
 internal sealed class ClaimMonitor(ControllerContext context)
 {
     private const int FailedBackupsMax = 3;
@@ -36,8 +37,12 @@ internal sealed class ClaimMonitor(ControllerContext context)
     public Informer[] Informers => [_claims, _volumes, _backups, _restores, _nodes, _pods];
 
     /// <summary>Returns the states of the bound claims that have a schedule or lack a backup.</summary>
-    public async Task<List<(string Name, ScheduleState State)>> CheckAsync(TaskSupervisor tasks)
+    public async Task<List<(string Name, ScheduleState State)>> CheckAsync(
+        TaskSupervisor tasks, DirectoryState directory)
     {
+        var copies = new LastCopies(context.Client, context.Time, tasks.Stopping);
+        await tasks.ForEachAsync(VolumeCopyController.Component, _volumes.Cache.All(), item => item.Name,
+            item => copies.SweepAsync(item.As<PersistentVolume>()));
         var states = new List<(string, ScheduleState)>();
         _warnedAt = _warnedAt.Where(pair => context.Time.GetUptime() - pair.Value < WarningInterval).ToDictionary();
         var byClaim = _backups.Cache.All().Select(item => item.As<VolumeBackup>())
@@ -47,11 +52,15 @@ internal sealed class ClaimMonitor(ControllerContext context)
             if (item.As<PersistentVolumeClaim>() is not { Spec.VolumeName: [_, ..] volume } claim) return;
             if (IsExpired(claim)) await context.Client.DeleteIfExistsAsync(claim, tasks.Stopping);
             var backups = byClaim[(item.Namespace, item.Name)];
-            var node = _volumes.Cache.Get(null, volume)?.As<PersistentVolume>().LocalNode;
+            var stored = _volumes.Cache.Get(null, volume)?.As<PersistentVolume>();
+            var node = stored?.LocalNode;
             if (node is not null) Advise(item, node, backups);
+            if (node is not null) await GuardAsync(copies, claim, stored!, backups, directory);
             if (claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule) is [_, ..] cron)
             {
-                var state = ScheduleState.Of(cron, claim.Metadata.CreationTimestamp, backups, context.Time.GetUtcNow());
+                var createdAt = claim.Metadata.CreationTimestamp;
+                var since = directory.ChangedAt > createdAt ? directory.ChangedAt.Value : createdAt;
+                var state = ScheduleState.Of(cron, since, backups, context.Time.GetUtcNow());
                 var isRejected = state.IsDue && !await TryStartAsync(item, backups, tasks.Stopping);
                 states.Add(($"{item.Namespace}/{item.Name}", isRejected ? state with { IsFailing = true } : state));
             }
@@ -101,18 +110,39 @@ internal sealed class ClaimMonitor(ControllerContext context)
     public void Warn(ResourceObject about, string reason, string message) => context.Events.Record(
         VolumeCopyController.Component, new(about.Key, about.Uid, null, "Warning", reason, message));
 
+    private static async Task GuardAsync(LastCopies copies, PersistentVolumeClaim claim, PersistentVolume volume,
+        IEnumerable<VolumeBackup> backups, DirectoryState directory)
+    {
+        // Whoever can create a claim can give it the name of any volume.
+        if (volume.Spec.ClaimRef?.Uid != claim.Metadata.Uid) return;
+        var last = backups.Where(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)
+            .Where(backup => backup.Metadata.CreationTimestamp >= claim.Metadata.CreationTimestamp)
+            .MaxBy(backup => backup.Status.File, StringComparer.Ordinal);
+        var isScheduled = claim.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.BackupSchedule) == true;
+        var isOut = directory.Fault is DirectoryFault.Mount or DirectoryFault.Hung;
+        if (VolumeCopyMessage.IsUnsafe(last?.Status.Message) || (isOut && (isScheduled || last is not null)))
+        {
+            await copies.ProtectAsync(claim, volume);
+        }
+        else if (!isOut || PreviousClaim.OriginalOf(claim.Metadata.Name) is not null)
+        {
+            await copies.UnprotectAsync(claim, volume);
+        }
+    }
+
     private bool IsExpired(PersistentVolumeClaim previous)
     {
-        var name = previous.Metadata.Name;
-        if (previous.Metadata.IsBeingDeleted || !name.EndsWith(PreviousClaim.Suffix, StringComparison.Ordinal))
+        if (previous.Metadata.IsBeingDeleted || PreviousClaim.OriginalOf(previous.Metadata.Name) is not { } original)
         {
             return false;
         }
 
+        var now = context.Time.GetUtcNow();
+        if (PreviousClaim.IsOfDeleted(previous)) return PreviousVolumes.IsExpired(previous, [], now);
         var team = previous.Metadata.Namespace!;
-        var owner = _claims.Cache.Get(team, name[..^PreviousClaim.Suffix.Length]);
+        var owner = _claims.Cache.Get(team, original);
         return owner is not null && PreviousClaim.IsOf(previous, owner.As<PersistentVolumeClaim>())
-            && PreviousVolumes.IsExpired(previous, PodsOf(owner).Select(pod => pod.As<Pod>()), context.Time.GetUtcNow())
+            && PreviousVolumes.IsExpired(previous, PodsOf(owner).Select(pod => pod.As<Pod>()), now)
             && _restores.Cache.InNamespace(team).All(VolumeOperation.HasEnded);
     }
 

@@ -14,8 +14,8 @@ using ControlPlane.Server.Backups;
 namespace ControlPlane.Server.Volumes;
 
 /// <summary>Runs a claim's hooks, streams its files to the storage, and applies the retention.</summary>
-internal sealed class VolumeBackupWriter(
-    VolumeOperation operation, VolumeAgents agents, VolumeBackupSettings settings, BackupOwner owner)
+internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents agents, VolumeBackupSettings settings,
+    BackupOwner owner, BackupDirectories directories)
 {
     private const int AttemptsMax = 3;
 
@@ -43,6 +43,7 @@ internal sealed class VolumeBackupWriter(
         var stored = BackupsIn(await NamespaceAsync());
         var file = stored.FileOf(operation.Time.GetUtcNow(), claim.Metadata.Uid);
         var digest = "";
+        var lackedMount = await LacksMountAsync();
         string? cleanupProblem;
         operation.Step = "waiting for other backups";
         await slots.WaitAsync(_stop);
@@ -61,11 +62,20 @@ internal sealed class VolumeBackupWriter(
             await MarkAsBaseAsync(file, DatabaseVolumes.ChainOf(volume, primary), first);
         }
 
+        var message = operation.Progress.Missed is not { } missed ? cleanupProblem
+            : $"{VolumeCopyMessage.IncompletePrefix}{missed}; pause its writers, or add a backup hook";
+        if (lackedMount || await LacksMountAsync())
+        {
+            // A destroy deletes the claim as soon as this backup has ended.
+            await new LastCopies(_client, operation.Time, _stop).ProtectAsync(source, volume);
+            message = $"{message}{(message is null ? "" : "; also, ")}{VolumeCopyMessage.Unsafe}; an administrator "
+                + "finds the remedy with `controlplane doctor`";
+        }
+
         return new()
         {
             ["file"] = file,
-            ["message"] = operation.Progress.Missed is not { } missed ? cleanupProblem
-                : $"{VolumeCopyMessage.IncompletePrefix}{missed}; pause its writers, or add a backup hook",
+            ["message"] = message,
             ["digest"] = digest,
             ["size"] = volume.Spec.Capacity!["storage"],
             ["storageClassName"] = claim.Spec.StorageClassName,
@@ -83,8 +93,11 @@ internal sealed class VolumeBackupWriter(
     public async Task<string?> PruneAsync(string newest)
     {
         var team = await NamespaceAsync();
-        return await BackupsIn(team).PruneAsync(_client, team, newest);
+        return await BackupsIn(team).PruneAsync(_client, team, newest, await LacksMountAsync());
     }
+
+    private async Task<bool> LacksMountAsync() =>
+        (await directories.UpdateAsync(settings.Location, _client, _stop)).LacksMount;
 
     // The claim of a replicated database stands for that of its primary.
     private async Task<(PersistentVolumeClaim Claim, Pod? Primary)> SourceOfAsync(PersistentVolumeClaim claim)

@@ -30,6 +30,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     private readonly string _copyName = VolumeSwitch.CopyNameOf(operation.Item.Uid);
     private string? _file;
     private WalRecovery? _recovery;
+    private RestoreUndo? _undo;
 
     public async Task<JsonObject> MoveAsync(VolumeMoveSpec spec)
     {
@@ -83,7 +84,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
             return ResultOf(await client.GetAsync<PersistentVolume>(null, _copyName, _stop));
         }
 
-        if (claim is not null && await SelectsPreviousAsync(spec)) return await RestorePreviousAsync(claim, spec.Node);
+        if (claim is not null && await SelectsKeptAsync(spec)) return await RestoreKeptAsync(claim, spec);
 
         var backup = await BackupOfAsync(settings, owner, spec);
         _file = backup.File;
@@ -98,28 +99,29 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return await ReplaceAsync(claim, source, () => DownloadAsync(settings, backup, claim, source, spec.Node));
     }
 
-    private async Task<bool> SelectsPreviousAsync(VolumeRestoreSpec spec) =>
-        spec.Replace == true && spec.Backup == PreviousClaim.NameOf(spec.Claim)
+    private async Task<bool> SelectsKeptAsync(VolumeRestoreSpec spec) =>
+        spec is { Replace: true, Backup: { } name } && PreviousClaim.OriginalOf(name) == spec.Claim
         && (spec.BackupNamespace is null or "" || spec.BackupNamespace == operation.Namespace)
-        && await client.FindAsync<VolumeBackup>(operation.Namespace, spec.Backup, _stop) is null;
+        && await client.FindAsync<VolumeBackup>(operation.Namespace, name, _stop) is null;
 
-    private async Task<PersistentVolumeClaim?> FindPreviousAsync(PersistentVolumeClaim claim)
+    private async Task<PersistentVolumeClaim?> FindKeptAsync(PersistentVolumeClaim claim, string name)
     {
-        var name = PreviousClaim.NameOf(claim.Metadata.Name);
-        var previous = await client.FindAsync<PersistentVolumeClaim>(operation.Namespace, name, _stop);
-        return previous is not null && PreviousClaim.IsOf(previous, claim) ? previous : null;
+        var kept = await client.FindAsync<PersistentVolumeClaim>(operation.Namespace, name, _stop);
+        return kept is not null && (PreviousClaim.IsOf(kept, claim) || PreviousClaim.IsOfDeleted(kept)) ? kept : null;
     }
 
     // A copy and not a swap, because the agent never lets a claim return to a directory that it has left.
-    private async Task<JsonObject> RestorePreviousAsync(PersistentVolumeClaim claim, string? node)
+    private async Task<JsonObject> RestoreKeptAsync(PersistentVolumeClaim claim, VolumeRestoreSpec spec)
     {
-        var previous = await FindPreviousAsync(claim) ?? throw new VolumeCopyException(
-            $"no data from before a restore of claim {claim.Metadata.Name} is kept; restore a backup instead");
+        var previous = await FindKeptAsync(claim, spec.Backup!) ?? throw new VolumeCopyException(
+            $"no data from before a restore of claim {spec.Claim} is kept in {spec.Backup}; restore a backup instead");
+        var isRedo = previous.Metadata.Annotations?.ContainsKey(PreviousClaim.UndoneAnnotation) == true;
+        if (spec.Backup == PreviousClaim.NameOf(spec.Claim)) _undo = new(previous.Spec.VolumeName ?? "", isRedo);
         var kept = await operation.Objects.VolumeOfAsync(previous);
         var source = await operation.Objects.VolumeOfAsync(claim);
         return await ReplaceAsync(claim, source, async () =>
         {
-            var copy = await BeginAsync(claim, source, node);
+            var copy = await BeginAsync(claim, source, spec.Node);
             var (digest, loss) = await TransferAsync(kept, copy);
             if (loss is not null) _warnings.Add($"metadata was lost: node {copy.LocalNode} cannot {loss}");
             return digest == await agents.DigestAsync(kept) ? copy
@@ -133,7 +135,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         PersistentVolumeClaim claim, PersistentVolume source, Func<Task<PersistentVolume>> createCopy)
     {
         await PodsToStopAsync(claim.Metadata.Name);
-        if (await FindPreviousAsync(claim) is { Metadata.Name: var previous }
+        if (await FindKeptAsync(claim, PreviousClaim.NameOf(claim.Metadata.Name)) is { Metadata.Name: var previous }
             && await operation.Objects.PodsOfAsync(operation.Namespace, previous) is [var reader, ..])
         {
             throw new VolumeCopyException(
@@ -144,7 +146,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         await _switch.LockAsync(source, copy);
         await StopPodsAsync(claim.Metadata.Name, pod => client.DeleteIfExistsAsync(pod, _stop));
         var isLost = await client.FindAsync<Node>(null, source.LocalNode!, _stop) is null;
-        if (!isLost) await _switch.KeepSourceAsync(copy);
+        if (!isLost) await _switch.KeepSourceAsync(copy, _undo);
         await _switch.CommitAsync(claim, source, copy);
         await CleanUpAsync();
         return ResultOf(copy);

@@ -22,7 +22,7 @@ internal sealed class VolumeCopyController : IController
 {
     public const string Component = "volume-copies";
 
-    // An upload to S3 buffers 16 MiB, and all copies share the leader's network.
+    // An upload to S3 buffers at least 16 MiB, and all copies share the leader's network.
     private const int ConcurrentBackupsMax = 4;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5), PauseMin = TimeSpan.FromMilliseconds(200);
@@ -31,6 +31,7 @@ internal sealed class VolumeCopyController : IController
     private readonly ApiServerHost _api;
     private readonly BackupConfiguration _backups;
     private readonly BackupOwnerRecord _owners;
+    private readonly BackupDirectories _directories;
     private readonly VolumeBackupMetrics _metrics;
     private readonly ClaimMonitor _claims;
     private readonly WalArchiver _archiver;
@@ -43,12 +44,13 @@ internal sealed class VolumeCopyController : IController
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
 
     public VolumeCopyController(ControllerContext context, ApiServerHost api, BackupConfiguration backups,
-        BackupOwnerRecord owners, VolumeBackupMetrics metrics)
+        BackupOwnerRecord owners, BackupDirectories directories, VolumeBackupMetrics metrics)
     {
         _context = context;
         _api = api;
         _backups = backups;
         _owners = owners;
+        _directories = directories;
         _metrics = metrics;
         _claims = new(context);
         _archiver = new(context, api, owners, _claims);
@@ -72,13 +74,17 @@ internal sealed class VolumeCopyController : IController
             await using var timer = _context.Time.CreateTimer(_ => Wake(), null, TimeSpan.Zero, Interval);
             tasks.Every("volume-schedules", Interval, async _ =>
             {
-                var states = await _claims.CheckAsync(tasks);
+                var states = await _claims.CheckAsync(tasks, await UpdateDirectoriesAsync(tasks.Stopping));
                 _metrics.Stranded = _claims.FindStranded();
                 _metrics.UnlockedDatabases = _claims.FindUnlockedDatabases();
                 _metrics.Claims = states;
             });
-            tasks.Every("wal-archive", WalArchiver.Interval,
-                () => _metrics.FailingArchives = _archiver.Start(tasks, _backups.VolumesOf(_backups.Setup)));
+            tasks.Every("wal-archive", WalArchiver.Interval, () =>
+            {
+                var settings = _backups.VolumesOf(_backups.Setup);
+                var changedAt = settings is null ? null : _directories.ChangedAt(settings.Location);
+                _metrics.FailingArchives = _archiver.Start(tasks, settings, changedAt);
+            });
             while (await _changes.Reader.ReadAsync(stop))
             {
                 await SyncAsync(tasks, stop);
@@ -95,6 +101,18 @@ internal sealed class VolumeCopyController : IController
     }
 
     private void Wake() => _changes.Writer.TryWrite(true);
+
+    /// <returns>The state of the last location, which is that of volumes if they have one.</returns>
+    private async Task<DirectoryState> UpdateDirectoriesAsync(CancellationToken stop)
+    {
+        DirectoryState state = default;
+        foreach (var location in _backups.Locations)
+        {
+            state = await _directories.UpdateAsync(location, _context.Client, stop);
+        }
+
+        return state;
+    }
 
     private async Task SyncAsync(TaskSupervisor tasks, CancellationToken stop)
     {
@@ -171,7 +189,8 @@ internal sealed class VolumeCopyController : IController
 
         async Task<string?> PruneAsync(string file) => await (await WriterAsync()).PruneAsync(file);
 
-        async Task<VolumeBackupWriter> WriterAsync() => new(operation, agents, Settings, await OwnerAsync());
+        async Task<VolumeBackupWriter> WriterAsync() =>
+            new(operation, agents, Settings, await OwnerAsync(), _directories);
 
         Task<BackupOwner> OwnerAsync() => _owners.GetAsync(_context.Client, operation.Stop);
 

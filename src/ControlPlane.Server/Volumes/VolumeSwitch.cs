@@ -18,7 +18,7 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
 {
     public const string Replaces = LocalVolumeAnnotations.Replaces;
 
-    // On a copy: the volume that it replaces has other data, and so gets a claim of its own.
+    // On a copy: the volume that it replaces has other data, and so gets a claim of its own. "true", or an undo.
     private const string KeepsSource = "controlplane.dev/keeps-source";
 
     private const string Policy = "persistentVolumeReclaimPolicy";
@@ -79,14 +79,14 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
     }
 
     /// <summary>Makes the cleanup after a commit keep the source.</summary>
-    public Task KeepSourceAsync(PersistentVolume copy) =>
-        client.MergePatchAsync(copy.ToKey(), AnnotationPatch(KeepsSource, "true"), stop);
+    public Task KeepSourceAsync(PersistentVolume copy, RestoreUndo? undo) =>
+        client.MergePatchAsync(copy.ToKey(), AnnotationPatch(KeepsSource, undo?.ToString() ?? "true"), stop);
 
     public async Task CommitAsync(PersistentVolumeClaim claim, PersistentVolume source, PersistentVolume copy)
     {
         // Its policy may have changed during the copy.
         source = await client.GetAsync<PersistentVolume>(null, source.Metadata.Name, stop);
-        await OfferAsync(copy, claim.Metadata.Uid, source.Spec.PersistentVolumeReclaimPolicy);
+        await OfferAsync(copy, claim.Metadata.Uid, LastCopies.PolicyOf(source));
         var patch = AnnotationPatch(PersistentVolumeClaim.SelectedNodeAnnotation, copy.LocalNode);
 
         // This write is the commit point.
@@ -112,13 +112,11 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
             var marked = await client.MergePatchAsync(
                 source.ToKey(), AnnotationPatch(LocalVolumeAnnotations.SupersededBy, successor), stop);
             source = marked.As<PersistentVolume>();
-            var outcome = copy.Metadata.Annotations.ContainsKey(KeepsSource)
-                ? await new PreviousVolumes(client, stop).KeepAsync(claim, source) : PreviousVolumes.Outcome.Rejected;
+            var outcome = copy.Metadata.Annotations.TryGetValue(KeepsSource, out var kept)
+                ? await new PreviousVolumes(client, stop).KeepAsync(claim, source, RestoreUndo.Parse(kept))
+                : PreviousVolumes.Outcome.Rejected;
             if (outcome == PreviousVolumes.Outcome.Waiting) return false;
-            if (outcome == PreviousVolumes.Outcome.Rejected)
-            {
-                await ReleaseAsync(source, source.Spec.PersistentVolumeReclaimPolicy);
-            }
+            if (outcome == PreviousVolumes.Outcome.Rejected) await ReleaseAsync(source, LastCopies.PolicyOf(source));
         }
 
         // If the claim is gone, it may have used the copy, which then has the policy that its owner chose.

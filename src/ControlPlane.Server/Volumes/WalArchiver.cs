@@ -40,13 +40,17 @@ internal sealed class WalArchiver(
     private readonly ConcurrentDictionary<string, string> _problems = [];
     private readonly ConcurrentDictionary<string, (string? History, long Timeline)> _basesStarted = [];
     private Dictionary<string, WalShipper> _shippers = [];
+    private DateTimeOffset? _changedAt;
 
     /// <summary>Starts a round for each namespace that has none running. Only one task may call it.</summary>
     /// <param name="settings">Null if backups are off.</param>
+    /// <param name="changedAt">See <see cref="DirectoryState"/>. A change invalidates the shippers' listings.</param>
     /// <returns>The claims whose newest commits cannot be recovered, as NAMESPACE/NAME.</returns>
-    public List<string> Start(TaskSupervisor tasks, VolumeBackupSettings? settings)
+    public List<string> Start(TaskSupervisor tasks, VolumeBackupSettings? settings, DateTimeOffset? changedAt)
     {
         if (settings is null) return [];
+        if (changedAt != _changedAt) _shippers = [];
+        _changedAt = changedAt;
         var claims = _claims.Cache.All().Where(claim => PodsOf(claim).Count > 0).ToList();
         var teams = claims.ToLookup(claim => claim.Namespace!);
         _shippers = teams.ToDictionary(

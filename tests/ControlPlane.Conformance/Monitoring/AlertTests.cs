@@ -39,7 +39,7 @@ public sealed class AlertTests : IAsyncDisposable
         await WaitForAsync("controlplane_backup_last_success_timestamp_seconds > 0");
         await WaitForAsync("count(controlplane_raft_member_lag_entries) == 3");
         await WaitForAsync("absent(ALERTS{severity='critical'})");
-        Assert.Contains("ok      backup", await ShellAsync("$CP doctor"));
+        Assert.DoesNotContain("no backup", await ShellAsync("$CP doctor"));
         Assert.DoesNotContain("forbidden", prometheus.Output);
 
         // The disk of s2 is too small for the registry.

@@ -25,6 +25,7 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
     private JsonObject? _secret;
     private byte[] _snapshot = [1];
     private bool _isBroken;
+    private bool _isOnStore = true;
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
@@ -155,6 +156,36 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
     }
 
     [Fact]
+    public async Task A_backup_without_its_mount_is_an_error_and_displaces_none_on_the_mount()
+    {
+        var directory = _scratch["backups"];
+        var leader = NewLeader(SettingsOf(directory, Recipient, "@hourly"));
+        Assert.Contains("file system of the leader's store", (await CheckAsync(leader)).Text("lastWarning"));
+        _isOnStore = false;
+        Assert.Null((await BackUpAsync())["lastWarning"]);
+        var onMount = Directory.GetFiles(directory).Select(Path.GetFileName).Order().ToList();
+
+        Directory.Move(directory, _scratch["mount"]);
+        for (var count = 0; count < 3; count++)
+        {
+            Assert.Contains("lacks its mount", (await BackUpAsync()).Text("lastError"));
+        }
+
+        Assert.Equal(2, Directory.GetFiles(directory).Length);
+        Assert.Equal(onMount, Directory.GetFiles(_scratch["mount"]).Select(Path.GetFileName).Order());
+
+        Directory.Delete(directory, recursive: true);
+        Directory.Move(_scratch["mount"], directory);
+        Assert.Null((await BackUpAsync())["lastError"]);
+
+        Task<JsonObject> BackUpAsync()
+        {
+            _time.Advance(TimeSpan.FromHours(1));
+            return CheckAsync(leader);
+        }
+    }
+
+    [Fact]
     public async Task A_snapshot_of_several_parts_is_reassembled()
     {
         new Random(1).NextBytes(_snapshot = new byte[9 << 20]);
@@ -218,9 +249,13 @@ public sealed class BackupTests(ServerFixture server) : IClassFixture<ServerFixt
     private BackupScheduler NewLeader() => NewLeader(Flags);
 
     private BackupScheduler NewLeader(
-        BackupSettings? flags, VolumeBackupSettings? volumeFlags = null, IResourceClient? client = null) =>
-        new(new BackupConfiguration(flags, volumeFlags, () => _secret), Sources, new BackupOwnerRecord(() => _storeId),
+        BackupSettings? flags, VolumeBackupSettings? volumeFlags = null, IResourceClient? client = null)
+    {
+        var owners = new BackupOwnerRecord(() => _storeId);
+        var directories = new BackupDirectories(server.Host.FindLocally, owners, _ => _isOnStore, _time);
+        return new(new BackupConfiguration(flags, volumeFlags, () => _secret), Sources, owners, directories,
             client ?? server.Host.Client, _time, NullLogger.Instance);
+    }
 
     private async Task<JsonObject> CheckAsync(BackupScheduler leader)
     {

@@ -40,6 +40,10 @@ public sealed class S3StorageTests : IAsyncLifetime
     }
 
     [Fact]
+    public void The_parts_that_S3_allows_hold_its_largest_object() =>
+        Assert.True(Enumerable.Range(0, 10_000).Sum(index => (long)S3Storage.PartBytesOf(index)) > 5e12);
+
+    [Fact]
     public async Task A_listing_continues_at_its_marker()
     {
         _names.AddRange(["a", "b", "c"]);

@@ -25,4 +25,13 @@ public static class LocalVolumeAnnotations
     /// On a volume whose claim has switched to a copy: <c>CLAIM-UID/NODE/COPY</c>. Its agent records that on disk.
     /// </summary>
     internal const string SupersededBy = "controlplane.dev/superseded-by";
+
+    /// <summary>On a claim whose backups lack their mount. Its data outlasts its deletion (ADR 245).</summary>
+    internal const string BackupUnsafe = "controlplane.dev/backup-unsafe";
+
+    /// <summary>
+    /// On the volume of such a claim: its namespace's UID, and later the time of the claim's deletion. Also marks the
+    /// claim that then keeps the volume.
+    /// </summary>
+    internal const string LastCopy = "controlplane.dev/last-copy";
 }

@@ -6,6 +6,11 @@ internal static class VolumeCopyMessage
     /// <summary>Starts the message of a backup that has succeeded, but has missed files that changed.</summary>
     public const string IncompletePrefix = "incomplete: ";
 
+    /// <summary>Is part of the message of a backup that has succeeded, but does not count as a last copy.</summary>
+    public const string Unsafe = "this backup is not safe, because the backup directory lacks its mount";
+
+    public static bool IsUnsafe(string? message) => message?.Contains(Unsafe, StringComparison.Ordinal) == true;
+
     public static bool IsIncomplete(string? message) =>
         message?.StartsWith(IncompletePrefix, StringComparison.Ordinal) == true;
 }

@@ -187,9 +187,11 @@ internal static class BackupSetupCommands
 
     private static async Task WaitForBackupAsync(IResourceClient client, Terminal terminal, CancellationToken stop)
     {
+        string? warning = null;
         var waiting = Poll.UntilAsync(ReadOutcomeAsync, name => name is not null, PollInterval,
             Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
         terminal.Out.WriteLine($"wrote {await ProgressIndicator.ShowAsync(terminal, "backing up", waiting)}");
+        if (warning is not null) terminal.Error.WriteLine(warning);
 
         // Reads the Secret each time, because another command may have changed it again.
         async Task<string?> ReadOutcomeAsync()
@@ -198,6 +200,7 @@ internal static class BackupSetupCommands
             RequireEnabled(setup);
             var status = (await client.FindAsync(BackupScheduler.StatusKey, stop))?.ToDocument().Object("data");
             if (status.Text("lastSetup") != setup.Version) return null;
+            if (status.TextOrNull("lastWarning") is { } text) warning = $"warning: {text}";
             return status.TextOrNull("lastError") is { } error
                 ? throw new UserException($"{error}. The settings are stored, and the leader keeps using them")
                 : $"{setup[BackupSetup.Location]}/{status.Text("lastName")}";

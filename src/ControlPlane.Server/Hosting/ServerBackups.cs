@@ -1,0 +1,49 @@
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Platform;
+using ControlPlane.Server.Backups;
+using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Security;
+using ControlPlane.Server.Volumes;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Server.Hosting;
+
+/// <summary>The parts of one server that use the backup storage.</summary>
+internal sealed class ServerBackups
+{
+    private static readonly TimeSpan ObserveInterval = TimeSpan.FromSeconds(5);
+
+    private readonly ApiServerHost _api;
+    private readonly OpenedStore _opened;
+    private readonly BackupOwnerRecord _owners;
+
+    public ServerBackups(ApiServerHost api, OpenedStore opened, ServerSettings settings)
+    {
+        _api = api;
+        _opened = opened;
+        _owners = new(() => opened.Id);
+        Configuration = new(settings.Backups, settings.VolumeBackups, () => api.FindLocally(BackupSetup.Key));
+        Directories = new(
+            api.FindLocally, _owners, path => Inodes.AreShared(path, settings.DataDirectory), TimeProvider.System);
+    }
+
+    public BackupConfiguration Configuration { get; }
+
+    public BackupDirectories Directories { get; }
+
+    /// <summary>Returns the factories of the leader's controllers. Call it once.</summary>
+    public IEnumerable<Func<ControllerContext, IController>> ControllersOf(PkiDirectory identity, ILogger log)
+    {
+        var metrics = new VolumeBackupMetrics(_api.Metrics);
+        yield return context => new VolumeCopyController(context, _api, Configuration, _owners, Directories, metrics);
+        if (_opened.Member is not { } member) yield break;
+        var sources = new BackupSources(
+            member.WriteSnapshotAsync, identity.ReadFiles, _api.Images!.FetchAllAsync, _api.Images!.TryRepairAsync);
+        yield return context => new BackupScheduler(
+            Configuration, sources, _owners, Directories, context.Client, TimeProvider.System, log);
+    }
+
+    public void Start(TaskSupervisor tasks) => tasks.Every(
+        "backup-directory", ObserveInterval, stop => Directories.ObserveAsync(Configuration.Locations, stop));
+}
