@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
@@ -20,7 +21,7 @@ namespace ControlPlane.ApiServer.Admission;
 /// </summary>
 internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugin
 {
-    private const string OwnGroup = "controlplane.dev";
+    private const string OwnGroup = "controlplane.dev", Pin = RecoveryTarget.NamespaceUidAnnotation;
 
     private static readonly string[] Writing = ["get", "create", "update", "delete"];
 
@@ -49,6 +50,15 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         (OwnGroup, "volumerestores") or ("coordination.k8s.io", "leases") => target.CreatesObject,
         _ => false,
     };
+
+    // A later namespace with the source's name may be another team's.
+    public override void Mutate(AdmissionRequest request)
+    {
+        if (request.Resource.Plural != "databaseservers" || !request.Target.WritesObject) return;
+        var uid = ChangesSource(request) ? SourceUidOf(request) : PinOf(request.OldObject);
+        if (uid is null) request.Object.Object("metadata", "annotations")?.Remove(Pin);
+        else request.Object!.Metadata().ObjectOrNew("annotations")[Pin] = uid;
+    }
 
     public override void Validate(AdmissionRequest request)
     {
@@ -82,6 +92,7 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
                 + "listen on the host, where nothing enforces spec.clients; use `sudo controlplane dev`");
         }
 
+        if (request.Target.WritesObject && ChangesSource(request)) CheckSource(request);
         if (request.Object.Object("spec", "request") is not { } wanted) return;
         if (JsonNode.DeepEquals(wanted, request.OldObject.At("spec", "request"))) return;
         var action = wanted.Text("action");
@@ -92,24 +103,64 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         }
 
         if (action != DatabaseAction.Restore) return;
-        var source = wanted.Text("backupNamespace") is [_, ..] other ? other : request.Namespace;
+        AuthorizeRestore(request, wanted);
+        if (isCurrent) CheckBackup(request, "request");
+    }
+
+    private static bool ChangesSource(AdmissionRequest request) =>
+        !JsonNode.DeepEquals(request.Object.At("spec", "source"), request.OldObject.At("spec", "source"));
+
+    private static string? PinOf(JsonObject? server) => server.TextOrNull("metadata", "annotations", Pin);
+
+    private static string? NamespaceOf(AdmissionRequest request, JsonObject? source) =>
+        source.Text("backupNamespace") is [_, ..] other ? other : request.Namespace;
+
+    private static string? SourceUidOf(AdmissionRequest request) =>
+        request.Object.Object("spec", "source") is { } source
+        && request.View.Find(Namespace.Resource, null, NamespaceOf(request, source)!) is { } record
+            ? StoredObjects.ToDocument(record).Text("metadata", "uid") : null;
+
+    private void CheckSource(AdmissionRequest request)
+    {
+        if (request.Object.Object("spec", "source") is not { } source) return;
+        AuthorizeRestore(request, source);
+        if (PinOf(request.Object) is null)
+        {
+            throw ApiErrors.BadRequest($"spec.source.backupNamespace: \"{NamespaceOf(request, source)}\" does not "
+                + "exist; correct it, or have an administrator run `controlplane backup grant`, and remove the field");
+        }
+
+        if (request.OldObject.Number("status", "version") is null) CheckBackup(request, "source");
+    }
+
+    private void AuthorizeRestore(AdmissionRequest request, JsonObject source)
+    {
+        var team = NamespaceOf(request, source);
         var caller = request.Caller;
         authorizer.Require(caller, new("create", OwnGroup, "volumerestores", null, request.Namespace, null, ""));
-        authorizer.Require(caller, new("get", OwnGroup, "volumebackups", "data", source, wanted.Text("backup"), ""));
-        if (isCurrent) CheckBackup(request, source, wanted.Text("backup"));
+        authorizer.Require(caller, new("get", OwnGroup, "volumebackups", "data", team, source.Text("backup"), ""));
     }
 
     // On another engine's files, the server would start empty.
-    private static void CheckBackup(AdmissionRequest request, string? source, string name)
+    private static void CheckBackup(AdmissionRequest request, string field)
     {
+        var source = request.Object.Object("spec", field);
+        var name = source.Text("backup");
+        var record = request.View.Find(VolumeBackup.Resource, NamespaceOf(request, source), name);
+        var engine = request.Object.Text("spec", "engine");
+        var declared = request.Object.Number("spec", "version");
+        var version = request.OldObject.Number("status", "version") ?? declared;
+        var named = RecoveryTarget.OfBackupName(name) is { } target ? DatabaseClaimName.Parse(target.Claim) : null;
+        var isLater = named?.Engine == engine && named.Version > version;
+        if (isLater && record is null && named!.Version == declared) return;
+
         // A time and the previous data have no object, and their names start with the claim's.
-        var claim = request.View.Find(VolumeBackup.Resource, source, name) is { } record
-            ? StoredObjects.ToDocument(record).Text("spec", "claim") : name;
-        var version = request.OldObject.Number("status", "version") ?? request.Object.Number("spec", "version");
-        var kind = $"{request.Object.Text("spec", "engine")}-{version}";
-        if (claim.Split('.').Contains(kind)) return;
-        throw ApiErrors.BadRequest($"spec.request.backup: \"{name}\" is not a backup of a {kind} database; choose one "
-            + "from `kubectl get volumebackups`");
+        var claim = record is null ? name : StoredObjects.ToDocument(record).Text("spec", "claim");
+        var kind = $"{engine}-{version}";
+        if (!isLater && claim.Split('.').Contains(kind)) return;
+        var remedy = isLater ? $"also set spec.version to {named!.Version}"
+            : "choose one from `kubectl get volumebackups`";
+        throw ApiErrors.BadRequest($"spec.{field}.backup: \"{name}\" is not a backup of a {kind} database; {remedy}");
     }
 
     private void RequirePermissions(AdmissionRequest request)

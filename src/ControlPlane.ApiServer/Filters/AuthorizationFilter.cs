@@ -2,6 +2,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
@@ -44,6 +45,7 @@ internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider t
             UsageHistoryReport.Path => UsageHistoryEndpoint.AccessOf(http.Request),
             HistoryQuery.Path => LogHistoryEndpoint.AccessOf(http.Request),
             TaskResult.Path => JobResultsEndpoint.AccessOf(http.Request),
+            BackupHistoryList.Path => BackupHistoryEndpoint.AccessOf(http.Request),
             ServiceTraffic.Path => TrafficEndpoint.AccessOf(http.Request),
             _ when NodeRestriction.IsForPod(caller, info.Verb, info.Group, info.Resource, http.Request) =>
                 info.Access with { Verb = "get" },

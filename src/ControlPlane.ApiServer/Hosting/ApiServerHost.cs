@@ -379,6 +379,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new LogHistoryEndpoint(new LogHistoryReader(pipeline, agents)),
             new JobResultsEndpoint(pipeline, sessions),
             new TrafficEndpoint(pipeline),
+            new BackupHistoryEndpoint(options.BackupHistories),
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(
                 options, store, pipeline.Feeds, pipeline.Context.Staleness, bootstrap, metrics,

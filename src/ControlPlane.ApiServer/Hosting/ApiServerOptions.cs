@@ -13,6 +13,7 @@ using ControlPlane.ApiServer.Images;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Oidc;
 using ControlPlane.ApiServer.Pki;
+using ControlPlane.ApiServer.Sessions;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
 
@@ -72,6 +73,8 @@ public sealed record ApiServerOptions
 
     /// <inheritdoc cref="LiveContext.Problems"/>
     internal Func<Caller, ProblemReader> Problems { get; init; } = _ => throw ApiErrors.NotServed();
+
+    internal BackupHistoryReader BackupHistories { get; init; } = (_, _, _) => throw ApiErrors.NotServed();
 
     /// <summary>The CORS origins that may use the live streams, such as <c>https://board.example.com</c>.</summary>
     public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];

@@ -2,6 +2,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Agents;
@@ -30,6 +31,7 @@ internal sealed class RequestRouter(
     LogHistoryEndpoint logHistory,
     JobResultsEndpoint jobResults,
     TrafficEndpoint traffic,
+    BackupHistoryEndpoint backupHistories,
     DiscoveryEndpoint discovery,
     ServerEndpoint server)
 {
@@ -84,6 +86,12 @@ internal sealed class RequestRouter(
         {
             origins.RequireAllowedOrigin(http);
             return traffic.ServeAsync(http);
+        }
+
+        if (info.Path == BackupHistoryList.Path)
+        {
+            origins.RequireAllowedOrigin(http);
+            return backupHistories.ServeAsync(http);
         }
 
         if (ServerRoutes.IsRegistry(info.Path))

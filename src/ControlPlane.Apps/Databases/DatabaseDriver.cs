@@ -49,6 +49,29 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
         }
     }
 
+    /// <summary>Whether the database has a DatabaseServer, on which the caller may make this request.</summary>
+    public static async Task<bool> MayRequestAsync(
+        AppStore store, string name, DatabaseRequest request, CancellationToken stop)
+    {
+        if (await FindAsync(store, name, stop) is not { } server) return false;
+        var document = (await store.Client.GetAsync(server.ToKey(), stop)).ToDocument();
+        document["spec"] = SpecOf(server.Spec with { Request = request with { Token = server.Status.RequestToken } });
+        try
+        {
+            var query = Query with { DryRun = true };
+            await store.Client.UpdateAsync(server.ToKey(), null, JsonBytes.Of(document), query, stop);
+            return true;
+        }
+        catch (ApiException raced) when (raced.IsConflict)
+        {
+            return await MayRequestAsync(store, name, request, stop);
+        }
+        catch (ApiException rejection)
+        {
+            return rejection.Status.Code != 403;
+        }
+    }
+
     /// <summary>Whether a manifest has the settings, and not an Appfile.</summary>
     public static bool IsStandalone(DatabaseServer? server) =>
         server is not null && server.Metadata.Labels?.ContainsKey(AppLabels.App) != true;
@@ -85,7 +108,7 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
         Report(database, result);
     }
 
-    /// <param name="database">For an upgrade or its undo, with the wanted version and image.</param>
+    /// <param name="database">For an upgrade, its undo or a restore, with the wanted version and image.</param>
     public async Task RunAsync(DatabaseObjects database, DatabaseRequest request)
     {
         var before = await FindAsync(Store, database.Name, stop);
@@ -102,6 +125,7 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
         var version = before.Spec.Version;
         if (server.Status.Version != version || server.Spec.Version == version) return;
         var spec = new JsonObject { ["version"] = version, ["image"] = before.Spec.Image };
+        spec["patroniImage"] = before.Spec.PatroniImage;
         spec.Restore("request", SpecOf(new DatabaseServerSpec { Request = NewApply() }));
         await FollowAsync(await Store.Client.MergePatchAsync(server.ToKey(), new JsonObject { ["spec"] = spec }, stop));
     }
@@ -128,6 +152,10 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
             if (request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade)
             {
                 spec = spec with { Version = database.Version, Image = database.Spec.Image };
+            }
+            else if (request.Action == DatabaseAction.Restore && database.Version > spec.Version)
+            {
+                spec = spec with { Version = database.Version, Image = database.Spec.Image, PatroniImage = null };
             }
 
             try
@@ -243,8 +271,14 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
     private string TimeoutMessage() =>
         $"--timeout {Durations.Exact(context.Timeout)} has passed, and it waits for {_wait.Reason ?? "a pod"}";
 
-    private void PrintNotes(string engine, DatabaseOperation operation) =>
-        context.Out.WriteLines([.. operation.Notes.Where(_printed.Add).Select(note => $"{engine}: {note}")]);
+    private void PrintNotes(string engine, DatabaseOperation operation)
+    {
+        foreach (var note in operation.Notes.Where(_printed.Add))
+        {
+            if (note.StartsWith("warning: ", StringComparison.Ordinal)) context.Error.WriteLine(note);
+            else context.Out.WriteLine($"{engine}: {note}");
+        }
+    }
 
     private void Report(DatabaseObjects database, DatabaseOperation result)
     {

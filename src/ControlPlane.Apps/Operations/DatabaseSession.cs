@@ -50,6 +50,22 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         return new(app, engine, claim) { Members = MemberTemplate.IsMember(set.ToDocument()) ? members : null };
     }
 
+    /// <summary>Also opens a DatabaseServer that has no StatefulSet, because its claim is missing.</summary>
+    public static async Task<DatabaseSession> OpenForRestoreAsync(
+        AppSession app, DatabaseEngine engine, CancellationToken stop)
+    {
+        var store = app.Store;
+        var name = DatabaseObjects.NameOf(store.Name, engine);
+        var hasSet = await store.FindOwnAsync(store.KeyOf(StatefulSet.Resource, name), stop) is not null;
+        if (hasSet || await DatabaseDriver.FindAsync(store, name, stop) is not { } server)
+        {
+            return await OpenAsync(app, engine, stop);
+        }
+
+        var spec = server.Spec with { Version = server.Status.Version ?? server.Spec.Version };
+        return new(app, engine, new DatabaseObjects(store.Name, store.Namespace, spec).Claim);
+    }
+
     public static Task BackUpSilentlyAsync(AppStore store, DatabaseEngine engine, CancellationToken stop) =>
         BackUpAsync(store, engine, new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null), stop);
 
@@ -195,48 +211,8 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         return spec;
     }
 
-    /// <param name="backup"><c>[NAMESPACE/]NAME</c>, or null for the data from before the last restore.</param>
-    /// <param name="confirm">Called after the warnings, and before anything changes.</param>
-    public async Task RestoreAsync(string? backup, Func<Task> confirm, CancellationToken stop)
-    {
-        var notice = new ReplacementNotice(App.Cluster, Claim, App.Terminal);
-        await notice.PrintBeforeAsync(isUndo: backup is null, stop);
-        await confirm();
-        var old = await Store.Client.FindAsync(PodKey, stop);
-        var spec = RestoreSpecOf(Claim, backup ?? PreviousClaim.NameOf(Claim));
-        spec["replace"] = true;
-        var request = new DatabaseRequest
-        {
-            Action = DatabaseAction.Restore,
-            Backup = spec.Text("backup"),
-            BackupNamespace = spec.TextOrNull("backupNamespace"),
-        };
-
-        // For a single instance, the VolumeRestore is the whole operation, and needs fewer permissions.
-        if (Members is not null) await RequestAsync(request, stop);
-        else await VolumeCopyFollower.CopyAsync(App.Cluster, VolumeRestore.Resource, spec, null, App.Terminal, stop);
-        await notice.PrintAfterAsync(UndoCommandOf("restore"), stop);
-
-        // A pod without a node is not replaced.
-        await WaitAsync(old?.As<Pod>().IsBound == true ? old.Uid : null, stop);
-        if (Engine == DatabaseEngine.Postgres) await VerifyRestoreAsync(stop);
-        App.Terminal.Out.WriteLine($"Restored {Engine.Name}");
-    }
-
-    private async Task VerifyRestoreAsync(CancellationToken stop)
-    {
-        try
-        {
-            var advice = $"the restored database app cannot be opened; run: {UndoCommandOf("restore")}";
-            await RunAsync("verify", [], Stream.Null, Stream.Null, advice, stop);
-        }
-        catch (UserException failure) when (OneOffPod.IsDenial(failure))
-        {
-            // The data is already replaced, and a second restore would delete the way back.
-            App.Terminal.Error.WriteLine("warning: the server has started, but checking that the database app opens "
-                + "needs the permission to create pods/exec");
-        }
-    }
+    public Task<Pod?> FindPodAsync(CancellationToken stop) =>
+        Store.Client.FindAsync<Pod>(Store.Namespace, PodKey.Name, stop);
 
     public Task FlushAsync(CancellationToken stop) =>
         RunOrWarnAsync("flush", "see `controlplane get events`", FlushTimeout, stop);
@@ -260,7 +236,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     public void WarnOfUnarchived(string cause) =>
         App.Terminal.Error.WriteLine($"warning: the archive may lack the newest commits of {Engine.Name}: {cause}");
 
-    private async Task RequestAsync(DatabaseRequest request, CancellationToken stop) =>
+    public async Task RequestAsync(DatabaseRequest request, CancellationToken stop) =>
         await RequestAsync(await ObjectsAsync(stop), request, stop);
 
     /// <summary>Runs an operation under the app's lock, and returns when it has ended.</summary>

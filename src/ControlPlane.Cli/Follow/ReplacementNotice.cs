@@ -45,7 +45,7 @@ internal sealed class ReplacementNotice(Cluster cluster, string claimName, Termi
     /// <param name="undo">The command that returns to the replaced data.</param>
     public async Task PrintAfterAsync(string undo, CancellationToken stop)
     {
-        if (_replacedVolume is null) return;
+        if (_replacedVolume is null || (await FindAsync(claimName, stop))?.Spec.VolumeName == _replacedVolume) return;
         if ((await FindAsync(PreviousName, stop))?.Spec.VolumeName != _replacedVolume)
         {
             terminal.Error.WriteLine("warning: the replaced data was not kept");

@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
 using static ControlPlane.Databases.Planning.CommonSteps;
 using static ControlPlane.Databases.Planning.DatabaseStep;
@@ -29,8 +30,15 @@ internal static class ClaimSteps
         var isShared = world.SharedHistory is not null;
         if (world.ClaimOf(First) is not null || (hasCopies && isShared)) return null;
         if (world.DataVersion is null && !isShared) return null;
-        return new Fail($"claim {world.Database.Claim} is missing. To start empty, and then restore a backup, first "
-            + $"run: controlplane app db destroy {world.Engine} {world.Flags} --confirm {world.Declared.App}");
+        return world is { Action: DatabaseAction.Restore, Operation.IsExclusive: true } ? null : Missing(world);
+    }
+
+    public static DatabaseStep Missing(DatabaseWorld world)
+    {
+        var latest = world.Database.Engine == DatabaseEngine.Postgres ? " --time latest" : "";
+        return new Fail($"claim {world.Database.Claim} is missing. To restore it, run: controlplane app db restore "
+            + $"{world.Engine}{latest} {world.Flags}. To start empty, first run: "
+            + $"controlplane app db destroy {world.Engine} {world.Flags} --confirm {world.Declared.App}");
     }
 
     public static DatabaseStep? RequireVersion(DatabaseWorld world)

@@ -47,6 +47,7 @@ internal static class DatabasePlanner
     private static DatabaseStep Converge(DatabaseWorld world) =>
         ClaimSteps.RequireVersion(world)
         ?? CreateSecret(world)
+        ?? RecoverySteps.Fill(world)
         ?? RecoverySteps.Settle(world)
         ?? ClaimSteps.CreateFirst(world)
         ?? CreateNetwork(world)
@@ -59,7 +60,7 @@ internal static class DatabasePlanner
         ?? AwaitService(world)
         ?? MemberSteps.DeleteLeftovers(world)
         ?? ClaimSteps.ScheduleBackups(world)
-        ?? Configure(world);
+        ?? RecoverySteps.Verify(world, Configure(world));
 
     // Converging creates another, and restarts the pods with it.
     private static DatabaseStep Rotate(DatabaseWorld world)

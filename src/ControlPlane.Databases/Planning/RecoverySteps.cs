@@ -6,13 +6,15 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Databases.Engines;
+using ControlPlane.Databases.Objects;
 using static ControlPlane.Databases.Planning.CommonSteps;
 using static ControlPlane.Databases.Planning.DatabaseStep;
 
 namespace ControlPlane.Databases.Planning;
 
-/// <summary>Replaces the first member's volume through a VolumeRestore, and starts a history from it.</summary>
+/// <summary>Fills the first member's claim through a VolumeRestore, and starts a history from it.</summary>
 internal static class RecoverySteps
 {
     private const string First = DatabaseMembers.First;
@@ -20,18 +22,69 @@ internal static class RecoverySteps
     private const string NotPrimary =
         "nothing was restored, because the primary has changed or is lost; try again in a minute";
 
+    // In place of the volume before a restore that creates the claim.
+    private const string NoVolume = "none";
+
     private static readonly TimeSpan Retention = PreviousClaim.RetentionDays * TimeSpan.FromDays(1);
 
-    public static DatabaseStep Restore(DatabaseWorld world)
+    // Covers a failover between the restore and its check.
+    private static readonly TimeSpan VerifyTimeout = TimeSpan.FromSeconds(15);
+
+    public static DatabaseStep Restore(DatabaseWorld world) => world.Operation.Stage switch
     {
-        if (VolumeOf(world) == "") return new Fail($"claim {world.Database.Claim} has no volume yet; try again");
-        if (world.SetOf(First) is null) return new Fail($"{world.Engine} has no StatefulSet yet; try again");
-        return world.Operation.Stage switch
+        DatabaseStage.Starting => FindObstacle(world) ?? Start(world),
+        DatabaseStage.Preparing => Request(world),
+        _ => Follow(world),
+    };
+
+    /// <summary>Gives a database that has never had data that of its source. It never lets one start empty.</summary>
+    public static DatabaseStep? Fill(DatabaseWorld world)
+    {
+        var database = world.Database;
+        if (database.Spec.Source is not { } source || world.DataVersion is not null) return null;
+        if (world.ClaimOf(First) is not null)
         {
-            DatabaseStage.Starting => Start(world),
-            DatabaseStage.Preparing => Request(world),
-            _ => Follow(world),
-        };
+            return new Fail($"claim {database.Claim} precedes spec.source; delete the claim, or remove the source");
+        }
+
+        var pinned = world.Server?.Metadata.Annotations?.GetValueOrDefault(RecoveryTarget.NamespaceUidAnnotation);
+        var name = $"{database.Claim}-source-{world.Server?.Metadata.Uid}";
+        if (world.Snapshot.Find(VolumeRestore.Resource, name) is not { } restore)
+        {
+            if (world.IsRepair || pinned is null) return new Fail("spec.source has not been restored yet");
+            var wanted = NewRestore(world, database, name, source.Backup, source.BackupNamespace);
+            wanted.Annotate(RecoveryTarget.NamespaceUidAnnotation, pinned);
+            return Create(VolumeRestore.Resource, world.Own(wanted)) with { Note = $"restoring {source.Backup}" };
+        }
+
+        if (restore.At("status", "completionTime") is null) return WaitFor(restore);
+        if (restore.Text("status", "phase") != VolumeCopyPhase.Failed) return ClaimSteps.Missing(world);
+        var failure = new Fail($"cannot restore spec.source: {restore.Text("status", "message")}");
+        return All(Delete(VolumeRestore.Resource, restore), failure);
+    }
+
+    /// <summary>Has the primary archive its newest commits, and continues also if it cannot.</summary>
+    /// <param name="then">Gets the note.</param>
+    public static DatabaseStep Flush(DatabaseWorld world, DatabaseStep then)
+    {
+        if (world.Database.Engine != DatabaseEngine.Postgres || world.Database.BackupSchedule is null) return then;
+        const string Warning = "warning: the archive may lack the newest commits";
+        if (world.Primary is not { } primary) return then with { Note = $"{Warning}: it is down" };
+        var command = DatabaseEngine.CommandOf(DatabaseEngine.Postgres.Script("flush"));
+        return new Exec(world.PodOf(primary)!, command, then with { Note = "archived the newest commits" },
+            then with { Note = $"{Warning}; see `controlplane get events`" });
+    }
+
+    /// <summary>Ends a restore only once the database <c>app</c> opens.</summary>
+    public static DatabaseStep Verify(DatabaseWorld world, DatabaseStep then)
+    {
+        if (world.Action != DatabaseAction.Restore || world.Database.Engine != DatabaseEngine.Postgres) return then;
+        var failure = new Fail("the restored database app cannot be opened; run: "
+            + $"controlplane app db undo postgres restore {world.Flags}");
+        var retry = world.WaitAtMost("the database app to open", VerifyTimeout, failure);
+        var command = DatabaseEngine.CommandOf(DatabaseEngine.Postgres.Script("verify"));
+        return world.Primary is { } primary
+            ? new Exec(world.PodOf(primary)!, command, then, retry) { IsQuick = true } : retry;
     }
 
     /// <summary>Resumes failovers if a restore has failed, and ends the former history if it has succeeded.</summary>
@@ -39,9 +92,10 @@ internal static class RecoverySteps
     {
         if (world.VolumeBeforeRestore is not { } before) return null;
         var running = world.Snapshot.All(VolumeRestore.Resource).FirstOrDefault(one =>
-            one.Text("spec", "claim") == world.Database.Claim && one.At("status", "completionTime") is null);
+            DatabaseClaimName.AreRelated(world.Database.Claim, one.Text("spec", "claim"))
+            && one.At("status", "completionTime") is null);
         if (running is not null) return WaitFor(running);
-        if (VolumeOf(world) == before || VolumeOf(world) == "") return PatroniSteps.SetRestore(world, null);
+        if (VolumeOf(world) == before || VolumeOf(world) == NoVolume) return PatroniSteps.SetRestore(world, null);
 
         // No Patroni may write to the ConfigMaps during the reset.
         return MemberSteps.StopStandbys(world)
@@ -70,8 +124,41 @@ internal static class RecoverySteps
         return All(steps.Append(new Done()));
     }
 
+    /// <summary>Returns the database whose claim a restore fills. A time can name a later major version.</summary>
+    private static DatabaseObjects TargetOf(DatabaseWorld world)
+    {
+        var point = RecoveryTarget.OfBackupName(world.Request.Backup);
+        var version = DatabaseClaimName.Parse(point?.Claim ?? "")?.Version;
+        return version > world.Database.Version
+            ? world.Database with { Spec = world.Database.Spec with { Version = version.Value } } : world.Database;
+    }
+
+    private static Fail? FindObstacle(DatabaseWorld world)
+    {
+        var target = TargetOf(world);
+        var claim = world.FindClaim(target.Claim);
+        if (claim.IsTerminating()) return new Fail($"claim {target.Claim} is being deleted; delete its pod first");
+        if (target.Claim != world.Database.Claim)
+        {
+            if (target.Version != world.Declared.Version) return new Fail($"first set the version to {target.Version}");
+            return claim is null ? null
+                : new Fail($"claim {target.Claim} exists, and may have rows of its own; use it, or delete it");
+        }
+
+        if (claim is null) return null;
+        if (VolumeOf(world) == NoVolume) return new Fail($"claim {target.Claim} has no volume yet; try again");
+        return world.SetOf(First) is null ? new Fail($"{world.Engine} has no StatefulSet yet; try again") : null;
+    }
+
     private static DatabaseStep Start(DatabaseWorld world)
     {
+        // Before a switchover, whose timeline has no base backup yet. The subject records that this is done.
+        var isOwn = (world.Request.BackupNamespace ?? world.Declared.Namespace) == world.Declared.Namespace;
+        if (world.Operation.Subject is null && isOwn && RecoveryTarget.OfBackupName(world.Request.Backup) is not null)
+        {
+            return Flush(world, world.Enter(DatabaseStage.Starting, VolumeOf(world)));
+        }
+
         var next = world.Enter(DatabaseStage.Preparing, VolumeOf(world));
         if (!world.IsFirstAMember) return next;
         return PatroniSteps.CreateMissing(world) ?? Settle(world) ?? MemberSteps.SwitchToFirst(world)
@@ -94,19 +181,42 @@ internal static class RecoverySteps
             return world.Enter(DatabaseStage.Replacing);
         }
 
-        if (world.IsFirstAMember && operation.HasAllRows is null)
+        if ((world.IsFirstAMember || world.SharedHistory is not null) && operation.HasAllRows is null)
         {
             var record = new Save(operation with { HasAllRows = world.Primary is not null });
             return PatroniSteps.SetRestore(world, operation.Subject) ?? UnlessFailingOver(world, record);
         }
 
-        var restore = world.Database.NewObject(VolumeRestore.Resource, NameOf(world));
-        var spec = restore.ObjectOrNew("spec");
-        spec["claim"] = world.Database.Claim;
-        spec["backup"] = world.Request.Backup;
-        spec["replace"] = true;
-        if (world.Request.BackupNamespace is { } source) spec["backupNamespace"] = source;
+        var request = world.Request;
+        var restore = NewRestore(world, TargetOf(world), NameOf(world), request.Backup, request.BackupNamespace);
         return Create(VolumeRestore.Resource, restore) with { Note = $"creating volumerestore/{NameOf(world)}" };
+    }
+
+    // A claim that it creates gets its labels and annotations. The version label makes that claim the current one.
+    private static JsonObject NewRestore(
+        DatabaseWorld world, DatabaseObjects target, string name, string? backup, string? backupNamespace)
+    {
+        var restore = target.NewObject(VolumeRestore.Resource, name);
+        var spec = restore.ObjectOrNew("spec");
+        spec["claim"] = target.Claim;
+        spec["backup"] = backup;
+        if (backupNamespace is not null) spec["backupNamespace"] = backupNamespace;
+        if (world.FindClaim(target.Claim) is not null)
+        {
+            spec["replace"] = true;
+            return restore;
+        }
+
+        var model = world.ClaimOf(First) ?? target.NewClaim();
+        spec["size"] = target.Spec.Size ?? model.Text("spec", "resources", "requests", "storage");
+        ClaimSteps.SetVersion(restore, target.Version);
+        restore.Annotate(DatabaseAnnotations.Scripts, $"{target.Engine.Revision}");
+        if (target.Engine != DatabaseEngine.Postgres || world.SetOf(First) is not { } set) return restore;
+
+        // The lost claim had the default of the role app, which its pod still shows.
+        var isLimited = MemberTemplate.ContainerOf(set).Items("env").Any(one => one.Text("name") == "APP_ROLE");
+        restore.Annotate(DatabaseAnnotations.Superuser, isLimited ? "false" : "true");
+        return restore;
     }
 
     private static DatabaseStep Follow(DatabaseWorld world)
@@ -115,7 +225,11 @@ internal static class RecoverySteps
         if (restore.At("status", "completionTime") is null) return WaitFor(restore);
         var message = restore.Text("status", "message");
         if (restore.Text("status", "phase") == VolumeCopyPhase.Failed) return new Fail(message);
-        return world.Enter(DatabaseStage.Converging) with { Note = message == "" ? null : $"warning: {message}" };
+        var size = ByteSize.Format(restore.Number("status", "copiedBytes") ?? 0);
+        var source = restore.TextOrNull("status", "file") is { } file ? $" from {file}" : "";
+        var copied = $"copied {size}{source} to node {restore.Text("status", "node")}";
+        return All(world.Enter(DatabaseStage.Converging) with { Note = copied },
+            All() with { Note = message == "" ? null : $"warning: {message}" });
     }
 
     // Unless the replaced volume has all rows, a standby sets its data aside.
@@ -126,6 +240,11 @@ internal static class RecoverySteps
             && world.MapOf(world.Members.SyncName).Annotation("leader") == first
             && world.PreviousData.Text("spec", "volumeName") == world.VolumeBeforeRestore;
         var claim = world.ClaimOf(member);
+        if (world is { Action: DatabaseAction.Restore, Request.Discard: true })
+        {
+            return Delete(PersistentVolumeClaim.Resource, claim);
+        }
+
         if (isRedundant) return world.KeepsReplacedData(member) ? null : Delete(PersistentVolumeClaim.Resource, claim);
         var until = world.Now + Retention;
         var isKept = claim.TryGetTime(out var kept, "metadata", "annotations", DatabaseAnnotations.KeptUntil)
@@ -140,9 +259,10 @@ internal static class RecoverySteps
     private static Wait WaitFor(JsonObject restore) =>
         new($"volumerestore/{restore.Text("metadata", "name")}: {restore.Text("status", "message")}".TrimEnd(':', ' '));
 
-    private static string VolumeOf(DatabaseWorld world) => world.ClaimOf(First).Text("spec", "volumeName");
+    private static string VolumeOf(DatabaseWorld world) =>
+        world.ClaimOf(First).Text("spec", "volumeName") is [_, ..] name ? name : NoVolume;
 
-    private static string NameOf(DatabaseWorld world) => $"{world.Database.Claim}-{world.Operation.Id}";
+    private static string NameOf(DatabaseWorld world) => $"{TargetOf(world).Claim}-{world.Operation.Id}";
 
     private static JsonObject? CopyOf(DatabaseWorld world) =>
         world.Snapshot.Find(VolumeRestore.Resource, NameOf(world));

@@ -80,9 +80,13 @@ internal static class VersionSteps
         var cleanup = DeleteAttempt(world)
             ?? others.Where(DatabaseWorld.IsLabeledWithVersion).FirstStep(claim => Retire(world, claim));
         if (cleanup is not null || world.SetOf(First) is not { } set) return cleanup;
-        var mounted = world.FindClaim(DatabaseTemplate.ClaimOf(set));
-        if (mounted.Annotation(DatabaseAnnotations.Upgrade) != Replaced) return null;
-        var wanted = database.StatefulSetOf(set.Copy());
+        var name = DatabaseTemplate.ClaimOf(set);
+        var mounted = world.FindClaim(name);
+        var isLost = mounted is null && database.VersionOf(name) < database.Version;
+        if (mounted.Annotation(DatabaseAnnotations.Upgrade) != Replaced && !isLost) return null;
+
+        // Members that restore a later version may have no image of it with Patroni, so it starts as one instance.
+        var wanted = database.StatefulSetOf(MemberTemplate.ToSingle(set.Copy(), world.Members));
         return DatabaseTemplate.ClaimOf(wanted) == database.Claim ? RolloutSteps.Replace(world, wanted) : null;
     }
 
@@ -106,7 +110,7 @@ internal static class VersionSteps
         }
 
         return world.SetOf(First) is null ? new Fail("postgres must run with its current version before an upgrade")
-            : world.Enter(DatabaseStage.Replacing, target.Claim);
+            : RecoverySteps.Flush(world, world.Enter(DatabaseStage.Replacing, target.Claim));
     }
 
     private static Fail? RequireSingle(DatabaseWorld world) => world.IsFirstAMember || world.SharedHistory is not null

@@ -62,7 +62,7 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
             if (await FindIfPermittedAsync(key, stop) is { } revision) items.Add(revision);
         }
 
-        var isRestoring = operation.Request.Action == DatabaseAction.Restore
+        var isRestoring = operation.Request.Action == DatabaseAction.Restore || database.Spec.Source is not null
             || first.All(ConfigMap.Resource).Any(map => map.At("data", DatabaseMembers.RestoreKey) is not null);
         if (isRestoring) await AddAsync(VolumeRestore.Resource);
         if (server is not null) await AddAsync(VolumeBackup.Resource);

@@ -18,7 +18,10 @@ namespace ControlPlane.Server.Backups;
 internal sealed record BackupOwner(string Id, IReadOnlyList<string> Ancestors)
 {
     /// <summary>Whether a backup may hold this cluster's data, rather than that of another copy.</summary>
-    public bool Inherits(BackupName name) => name.Owner == Id || name.Owner == "" || Ancestors.Contains(name.Owner);
+    public bool Inherits(BackupName name) => Inherits(name.Owner);
+
+    /// <inheritdoc cref="Inherits(BackupName)"/>
+    public bool Inherits(string owner) => owner == Id || owner == "" || Ancestors.Contains(owner);
 }
 
 /// <summary>Stores the <see cref="BackupOwner"/>, and replaces it after a restore (ADR 106). Thread-safe.</summary>
@@ -32,18 +35,14 @@ internal sealed class BackupOwnerRecord(Func<string> storeId)
     // One for the process, so that concurrent backups agree.
     private readonly string _newId = RandomNumberGenerator.GetHexString(16, lowercase: true);
 
+    /// <summary>For any server. Only the leader may call <see cref="GetAsync"/>, which stores a new ID.</summary>
+    public async Task<BackupOwner> ReadAsync(IResourceClient client, CancellationToken stop) =>
+        (await FindAsync(client, stop)).Owner;
+
     public async Task<BackupOwner> GetAsync(IResourceClient client, CancellationToken stop)
     {
-        // The UID tells clusters with the same store ID apart, in case one has applied the other's ConfigMap.
-        var system = await client.GetAsync<Namespace>(null, Key.Namespace!, stop);
-        var cluster = $"{storeId()} {system.Metadata.Uid}";
-        var stored = (await client.FindAsync(Key, stop))?.ToDocument().Object("data");
-        var id = stored.Text("id");
-        var ancestors = stored.Text("ancestors").Split(' ', StringSplitOptions.RemoveEmptyEntries);
-        var isValid = id.Length == _newId.Length && id.All(char.IsAsciiHexDigitLower);
-        if (isValid && stored.Text("cluster") == cluster) return new(id, ancestors);
-
-        var owner = new BackupOwner(_newId, isValid ? [id, .. ancestors.Take(AncestorsMax - 1)] : ancestors);
+        var (owner, cluster, isStored) = await FindAsync(client, stop);
+        if (isStored) return owner;
         var data = new JsonObject
         {
             ["id"] = owner.Id,
@@ -74,5 +73,20 @@ internal sealed class BackupOwnerRecord(Func<string> storeId)
         };
         var query = new WriteQuery(key.Name) { Force = true };
         return client.PatchAsync(key, null, PatchKind.Apply, JsonBytes.Of(document), query, stop);
+    }
+
+    private async Task<(BackupOwner Owner, string Cluster, bool IsStored)> FindAsync(
+        IResourceClient client, CancellationToken stop)
+    {
+        // The UID tells clusters with the same store ID apart, in case one has applied the other's ConfigMap.
+        var system = await client.GetAsync<Namespace>(null, Key.Namespace!, stop);
+        var cluster = $"{storeId()} {system.Metadata.Uid}";
+        var stored = (await client.FindAsync(Key, stop))?.ToDocument().Object("data");
+        var id = stored.Text("id");
+        var ancestors = stored.Text("ancestors").Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        var isValid = id.Length == _newId.Length && id.All(char.IsAsciiHexDigitLower);
+        if (isValid && stored.Text("cluster") == cluster) return (new BackupOwner(id, ancestors), cluster, true);
+        var owner = new BackupOwner(_newId, isValid ? [id, .. ancestors.Take(AncestorsMax - 1)] : ancestors);
+        return (owner, cluster, false);
     }
 }

@@ -38,6 +38,18 @@ internal sealed class DirectoryStorage(string directory) : IBackupStorage
     public Task<List<(string Name, long SizeBytes)>> ListAsync(CancellationToken cancellationToken) =>
         Task.FromResult(new DirectoryInfo(directory).GetFiles().Select(file => (file.Name, file.Length)).ToList());
 
+    public Task<List<string>> ListDirectoriesAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Task.FromResult(new DirectoryInfo(directory).GetDirectories().Select(one => one.Name).ToList());
+        }
+        catch (DirectoryNotFoundException)
+        {
+            return Task.FromResult<List<string>>([]);
+        }
+    }
+
     public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {
         File.Delete(Path.Combine(directory, name));

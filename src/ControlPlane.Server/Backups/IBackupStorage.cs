@@ -11,5 +11,8 @@ internal interface IBackupStorage : IDisposable
     /// <summary>Lists all files, in any order.</summary>
     Task<List<(string Name, long SizeBytes)>> ListAsync(CancellationToken cancellationToken);
 
+    /// <summary>Lists the names of its subdirectories, in any order. Empty if it does not exist.</summary>
+    Task<List<string>> ListDirectoriesAsync(CancellationToken cancellationToken);
+
     Task DeleteAsync(string name, CancellationToken cancellationToken);
 }

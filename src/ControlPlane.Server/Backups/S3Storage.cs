@@ -104,28 +104,40 @@ internal sealed class S3Storage : IBackupStorage
         }
     }
 
-    // Version 1 of the listing, because every service has it, and some respond to version 2 as if it were version 1.
     public async Task<List<(string Name, long SizeBytes)>> ListAsync(CancellationToken stop)
     {
-        var request = new ListObjectsRequest { BucketName = Bucket, Prefix = _location.Prefix, Delimiter = "/" };
-        var files = new List<(string, long)>();
-        var markers = new HashSet<string>();
-        while (true)
-        {
-            var page = await _requests.SendAsync(token => _client.ListObjectsAsync(request, token), stop);
-            var objects = page.S3Objects ?? [];
-            files.AddRange(objects.Select(file => (file.Key[request.Prefix.Length..], file.Size ?? 0)));
-            if (page.IsTruncated != true) return [.. files.Distinct()];
-            request.Marker = page.NextMarker is [_, ..] next ? next : objects.LastOrDefault()?.Key;
-            if (request.Marker is not null && markers.Add(request.Marker)) continue;
-            throw new IOException($"{_location}: the listing is truncated and does not continue; check the service");
-        }
+        var objects = (await ListPagesAsync(stop)).SelectMany(page => page.S3Objects ?? []);
+        return [.. objects.Select(file => (file.Key[_location.Prefix.Length..], file.Size ?? 0)).Distinct()];
+    }
+
+    public async Task<List<string>> ListDirectoriesAsync(CancellationToken stop)
+    {
+        var prefixes = (await ListPagesAsync(stop)).SelectMany(page => page.CommonPrefixes ?? []);
+        return [.. prefixes.Select(prefix => prefix[_location.Prefix.Length..].TrimEnd('/')).Distinct()];
     }
 
     public Task DeleteAsync(string name, CancellationToken stop) =>
         _requests.SendAsync(token => _client.DeleteObjectAsync(Bucket, _location.Prefix + name, token), stop);
 
     public void Dispose() => _client.Dispose();
+
+    // Version 1 of the listing, because every service has it, and some respond to version 2 as if it were version 1.
+    private async Task<List<ListObjectsResponse>> ListPagesAsync(CancellationToken stop)
+    {
+        var request = new ListObjectsRequest { BucketName = Bucket, Prefix = _location.Prefix, Delimiter = "/" };
+        var pages = new List<ListObjectsResponse>();
+        var markers = new HashSet<string>();
+        while (true)
+        {
+            var page = await _requests.SendAsync(token => _client.ListObjectsAsync(request, token), stop);
+            pages.Add(page);
+            if (page.IsTruncated != true) return pages;
+            var last = page.S3Objects?.LastOrDefault()?.Key ?? page.CommonPrefixes?.LastOrDefault();
+            request.Marker = page.NextMarker is [_, ..] next ? next : last;
+            if (request.Marker is not null && markers.Add(request.Marker)) continue;
+            throw new IOException($"{_location}: the listing is truncated and does not continue; check the service");
+        }
+    }
 
     private async Task<PartETag> UploadAsync(
         string key, string uploadId, int number, ArraySegment<byte> part, CancellationToken stop)

@@ -18,7 +18,7 @@ internal sealed class ServerBackups
     private readonly OpenedStore _opened;
     private readonly BackupOwnerRecord _owners;
 
-    public ServerBackups(ApiServerHost api, OpenedStore opened, ServerSettings settings)
+    public ServerBackups(ApiServerHost api, OpenedStore opened, ServerSettings settings, ILogger log)
     {
         _api = api;
         _opened = opened;
@@ -26,11 +26,14 @@ internal sealed class ServerBackups
         Configuration = new(settings.Backups, settings.VolumeBackups, () => api.FindLocally(BackupSetup.Key));
         Directories = new(
             api.FindLocally, _owners, path => Inodes.AreShared(path, settings.DataDirectory), TimeProvider.System);
+        Histories = new(Configuration, _owners, Directories, api.Client, log);
     }
 
     public BackupConfiguration Configuration { get; }
 
     public BackupDirectories Directories { get; }
+
+    public HistoryListing Histories { get; }
 
     /// <summary>Returns the factories of the leader's controllers. Call it once.</summary>
     public IEnumerable<Func<ControllerContext, IController>> ControllersOf(PkiDirectory identity, ILogger log)

@@ -49,7 +49,7 @@ internal sealed class ServerHost : IAsyncDisposable
         _api = api;
         _mesos = mesos;
         Identity = identity;
-        _backups = new ServerBackups(api, opened, settings);
+        _backups = new ServerBackups(api, opened, settings, log);
         ServerMetrics.AddTo(api, settings, identity, _backups.Configuration, _backups.Directories);
         // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
         PluginHost NewPluginHost(ControllerContext context) => new(context, new PluginHostOptions(
@@ -299,6 +299,8 @@ internal sealed class ServerHost : IAsyncDisposable
                 DashboardLink = (host, caller) =>
                     running()?._dashboard?.LinkFor(host, identity.Dashboard.IssueLink(caller)),
                 Problems = caller => running()?._problems.ReaderFor(caller)
+                    ?? throw ApiErrors.ServiceUnavailable("the server is starting; try again"),
+                BackupHistories = (team, claim, stop) => running()?._backups.Histories.ListAsync(team, claim, stop)
                     ?? throw ApiErrors.ServiceUnavailable("the server is starting; try again"),
                 NodeLoss = settings.NodeLoss,
                 History = settings.Get(ServerFlags.History),

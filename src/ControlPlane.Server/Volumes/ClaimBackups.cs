@@ -10,10 +10,12 @@ using ControlPlane.Server.Backups;
 namespace ControlPlane.Server.Volumes;
 
 /// <summary>The files of one claim name in the storage. Their names sort by time.</summary>
-/// <param name="prefix">From <see cref="PrefixOf"/>.</param>
+/// <param name="prefix">From <see cref="PrefixOf(string, string)"/>.</param>
 internal sealed class ClaimBackups(
     VolumeBackupSettings settings, BackupOwner owner, string prefix, CancellationToken stop)
 {
+    public const string Root = "volumes";
+
     /// <summary>In place of a file's name, selects the newest one.</summary>
     public const string Latest = "latest";
 
@@ -23,8 +25,12 @@ internal sealed class ClaimBackups(
     public string Prefix => prefix;
 
     /// <summary>The UID keeps a namespace away from the backups of another cluster, or of an earlier team.</summary>
-    public static string PrefixOf(Namespace team, string claim) =>
-        $"volumes/{team.Metadata.Name}.{team.Metadata.Uid}/{claim}/";
+    public static string DirectoryOf(Namespace team) => $"{team.Metadata.Name}.{team.Metadata.Uid}";
+
+    public static string PrefixOf(Namespace team, string claim) => PrefixOf(DirectoryOf(team), claim);
+
+    /// <param name="directory">From <see cref="DirectoryOf"/>.</param>
+    public static string PrefixOf(string directory, string claim) => $"{Root}/{directory}/{claim}/";
 
     /// <summary>Returns a value that differs between the files of a deleted claim and of its successor.</summary>
     public static string OriginOf(string file) => BackupName.Parse(file)?.Origin ?? "";
@@ -136,12 +142,6 @@ internal sealed class ClaimBackups(
             + (complete is null ? "" : $"; the last complete one is {complete}");
     }
 
-    public async Task<IEnumerable<BackupName>> CompleteAsync()
-    {
-        var (files, incomplete) = await ListAsync();
-        return files.Except(incomplete);
-    }
-
     // A recreated claim starts empty, so its backups must not displace those of its predecessor.
     private static List<BackupName> Expired(
         List<BackupName> files, BackupName newest, HashSet<BackupName> incomplete, Retention retention)
@@ -155,7 +155,7 @@ internal sealed class ClaimBackups(
     private string? NewestOf(IEnumerable<BackupName> files) =>
         files.Where(owner.Inherits).MaxBy(file => file.Time) is { } newest ? prefix + newest.Text : null;
 
-    private async Task<(List<BackupName> Files, HashSet<BackupName> Incomplete)> ListAsync()
+    public async Task<(List<BackupName> Files, HashSet<BackupName> Incomplete)> ListAsync()
     {
         using var storage = settings.StorageOf(prefix);
         try

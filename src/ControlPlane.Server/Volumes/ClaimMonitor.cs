@@ -81,7 +81,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
            let claim = item.As<PersistentVolumeClaim>()
            let node = _volumes.Cache.Get(null, claim.Spec.VolumeName ?? "")?.As<PersistentVolume>().LocalNode
            where node is not null && _nodes.Cache.Get(null, node) is null && !DisposableClaims.Includes(claim.Metadata)
-           where RebuildCommandOf(item) is null
+           where RebuildCommandOf(item) is null && !IsOfEarlierVersion(claim)
            select $"{item.Namespace}/{item.Name}",
     ];
 
@@ -128,6 +128,15 @@ internal sealed class ClaimMonitor(ControllerContext context)
         {
             await copies.UnprotectAsync(claim, volume);
         }
+    }
+
+    // The claims that an upgrade, or the restore of a later version, has left are not in use.
+    private bool IsOfEarlierVersion(PersistentVolumeClaim claim)
+    {
+        var name = claim.Metadata.Name;
+        var first = DatabaseMembers.IsAdded(claim.Metadata) ? Path.GetFileNameWithoutExtension(name) : name;
+        var stored = _claims.Cache.Get(claim.Metadata.Namespace, first)?.As<PersistentVolumeClaim>();
+        return stored?.Metadata.Annotations?.ContainsKey(DatabaseAnnotations.Upgrade) == true;
     }
 
     private bool IsExpired(PersistentVolumeClaim previous)

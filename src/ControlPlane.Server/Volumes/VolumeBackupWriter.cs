@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -8,6 +9,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Client;
+using ControlPlane.Databases.Objects;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
 
@@ -59,7 +61,7 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
 
         if (WalFile.StartIn(hookOutput) is { } first && operation.Progress.Missed is null)
         {
-            await MarkAsBaseAsync(file, DatabaseVolumes.ChainOf(volume, primary), first);
+            await MarkAsBaseAsync(file, DatabaseVolumes.ChainOf(volume, primary), first, await ImageOfAsync(claim));
         }
 
         var message = operation.Progress.Missed is not { } missed ? cleanupProblem
@@ -115,12 +117,21 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
             pods.Exists(one => DatabaseVolumes.HistoryOf(one.Pod) is not null);
     }
 
-    private async Task MarkAsBaseAsync(string file, string chain, long firstSegment)
+    // A cluster that is restored from before an upgrade knows no image that can open this backup.
+    private async Task<string?> ImageOfAsync(PersistentVolumeClaim claim)
+    {
+        if (DatabaseClaimName.Parse(claim.Metadata.Name) is not { } database) return null;
+        var set = await _client.FindAsync(new(StatefulSet.Resource, operation.Namespace, database.Server), _stop);
+        return set is null ? null : DatabaseObjects.DeclaredImageOf(set.ToDocument());
+    }
+
+    private async Task MarkAsBaseAsync(string file, string chain, long firstSegment, string? image)
     {
         var marker = new WalFile(BackupName.Parse(file)!.Time, owner.Id, WalFile.HashOf(_claim),
             chain, firstSegment, Last: null);
         using var storage = settings.StorageOf(WalFile.PrefixOf(await NamespaceAsync()));
-        using var content = new MemoryStream(Encoding.UTF8.GetBytes($"{file}\n"));
+        var lines = image is null ? $"{file}\n" : $"{file}\n{WalFile.ImagePrefix}{image}\n";
+        using var content = new MemoryStream(Encoding.UTF8.GetBytes(lines));
         await storage.WriteAsync(marker.Name, content, _stop);
     }
 

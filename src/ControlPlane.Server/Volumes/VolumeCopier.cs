@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -11,7 +11,6 @@ using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.ApiServer.Clients;
-using ControlPlane.Apps.Databases;
 using ControlPlane.Client;
 using ControlPlane.Platform;
 using ControlPlane.Server.Backups;
@@ -31,6 +30,9 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     private string? _file;
     private WalRecovery? _recovery;
     private RestoreUndo? _undo;
+
+    /// <summary>Adds a warning to the result.</summary>
+    public void Warn(string warning) => _warnings.Add(warning);
 
     public async Task<JsonObject> MoveAsync(VolumeMoveSpec spec)
     {
@@ -86,7 +88,10 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
         if (claim is not null && await SelectsKeptAsync(spec)) return await RestoreKeptAsync(claim, spec);
 
-        var backup = await BackupOfAsync(settings, owner, spec);
+        var finder = new RestoreSource(operation, settings, owner);
+        var backup = await finder.FindAsync(operation.Item.As<VolumeRestore>());
+        _warnings.AddRange(finder.Warnings);
+        _recovery = finder.Recovery;
         _file = backup.File;
         if (claim is null) return await RestoreNewAsync(settings, spec, backup);
         if (spec.Replace != true)
@@ -182,11 +187,13 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         VolumeBackupSettings settings, VolumeRestoreSpec spec, VolumeCopyStatus backup)
     {
         var document = new JsonObject { ["metadata"] = new JsonObject { ["name"] = spec.Claim } };
+        CopyDatabaseMetadata(operation.Item.ToDocument(), document);
         var wanted = document.ObjectOrNew("spec");
         wanted["storageClassName"] = backup.StorageClassName ?? "local";
         wanted["volumeName"] = _copyName;
         wanted.SetTexts("accessModes", [.. backup.AccessModes.DefaultIfEmpty("ReadWriteOnce")]);
-        wanted.ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = spec.Size ?? backup.Size;
+        wanted.ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = spec.Size ?? backup.Size
+            ?? throw new VolumeCopyException("the storage does not record the size of that claim; add --size");
         var claim = await client.CreateAsync<PersistentVolumeClaim>(
             operation.Namespace, document, _stop, new(DryRun: true));
         var copy = await DownloadAsync(settings, backup, claim, source: null, spec.Node);
@@ -197,49 +204,19 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return ResultOf(copy);
     }
 
-    private async Task<VolumeCopyStatus> BackupOfAsync(
-        VolumeBackupSettings settings, BackupOwner owner, VolumeRestoreSpec spec)
+    // A database's controller recognizes its claim by these, so the claim must never exist without them.
+    private static void CopyDatabaseMetadata(JsonObject restore, JsonObject claim)
     {
-        if (spec.File is [_, ..] path)
+        if (restore.Object("metadata", "labels") is not { } labels || !labels.Has(AppLabels.DatabaseVersion)) return;
+        foreach (var name in (string[])[AppLabels.App, AppLabels.Database, AppLabels.DatabaseVersion])
         {
-            var directory = new ClaimBackups(settings, owner, $"{Path.GetDirectoryName(path)}/", _stop);
-            if (Path.GetFileName(path) == ClaimBackups.Latest)
-            {
-                var latest = await directory.LatestAsync();
-                path = latest.File;
-                _warnings.Add(latest.Warning);
-            }
-
-            _warnings.Add(await directory.WarningIfIncompleteAsync(path));
-            return new() { File = path };
+            claim.Metadata().ObjectOrNew("labels").Restore(name, labels);
         }
 
-        var team = await client.GetAsync<Namespace>(
-            null, spec.BackupNamespace is [_, ..] other ? other : operation.Namespace, _stop);
-        if (RecoveryTarget.OfBackupName(spec.Backup) is { } target
-            && await client.FindAsync<VolumeBackup>(team.Metadata.Name, spec.Backup!, _stop) is null)
+        foreach (var name in (string[])[DatabaseAnnotations.Scripts, DatabaseAnnotations.Superuser])
         {
-            var claim = await client.FindAsync<PersistentVolumeClaim>(team.Metadata.Name, target.Claim, _stop);
-            var volume = claim?.Spec.VolumeName is [_, ..] name
-                ? await client.FindAsync<PersistentVolume>(null, name, _stop) : null;
-            var pod = claim is null ? null : (await operation.Objects.DatabasePodsOfAsync(claim)).FirstOrDefault().Pod;
-            _recovery = await WalRecovery.FindAsync(settings, owner, team, target, volume, pod, _stop);
-            _warnings.Add(_recovery.Warning);
-            return new() { File = _recovery.BaseFile };
+            claim.Metadata().ObjectOrNew("annotations").Restore(name, restore.Object("metadata", "annotations") ?? []);
         }
-
-        var backup = await client.GetAsync<VolumeBackup>(team.Metadata.Name, spec.Backup!, _stop);
-
-        // A role with wildcards can write the status, and must not reach another namespace's files that way.
-        var stored = new ClaimBackups(settings, owner, ClaimBackups.PrefixOf(team, backup.Spec.Claim), _stop);
-        if (backup.Status.File is not { } file || file != stored.Prefix + Path.GetFileName(file))
-        {
-            throw new VolumeCopyException($"backup {spec.Backup} has no file; choose one that has succeeded");
-        }
-
-        _warnings.Add(await stored.CheckAsync(client, team, file));
-        _warnings.Add(await stored.WarningIfIncompleteAsync(file));
-        return backup.Status;
     }
 
     private async Task<PersistentVolume> DownloadAsync(VolumeBackupSettings settings, VolumeCopyStatus backup,

@@ -181,11 +181,18 @@ internal sealed class VolumeCopyController : IController
         async Task<JsonObject> CopyAsync() => await (VolumeOperation.RecordOf(item) switch
         {
             VolumeBackup => (await WriterAsync()).RunAsync(_backupSlots),
-            VolumeRestore restore => new VolumeCopier(operation, agents, fenced)
-                .RestoreAsync(restore.Spec, Settings, await OwnerAsync()),
+            VolumeRestore restore => RestoreAsync(restore.Spec),
             VolumeMove move => new VolumeCopier(operation, agents, fenced).MoveAsync(move.Spec),
             _ => throw new InvariantViolationException($"{item.Key} is not a volume copy"),
         });
+
+        async Task<JsonObject> RestoreAsync(VolumeRestoreSpec spec)
+        {
+            var copier = new VolumeCopier(operation, agents, fenced);
+            var directory = await _directories.ReadAsync(Settings.Location, operation.Stop);
+            if (directory.LacksMount) copier.Warn("the backup directory lacks its mount, which may have other backups");
+            return await copier.RestoreAsync(spec, Settings, await OwnerAsync());
+        }
 
         async Task<string?> PruneAsync(string file) => await (await WriterAsync()).PruneAsync(file);
 

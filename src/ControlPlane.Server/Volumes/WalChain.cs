@@ -29,7 +29,7 @@ internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasG
     }
 
     /// <summary>Returns what a recovery needs.</summary>
-    /// <param name="files">Of one claim.</param>
+    /// <param name="files">Of one claim, and for the end of the archive, of one history.</param>
     /// <param name="time">Null for the end of the archive.</param>
     /// <param name="current">The claim's volume, or null if it has none.</param>
     /// <exception cref="VolumeCopyException">The archive does not reach it. Names the ranges that it has.</exception>
@@ -49,14 +49,6 @@ internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasG
             && !chains.Exists(one => one.Marker.Chain == volume.Chain))
         {
             throw Rejection("has no backup since the last restore, undo or move", chains);
-        }
-
-        // After a destroy, the newest marker is of an empty database. A rebuilt member's new claim keeps the chain.
-        var isRecreated = chains.Zip(chains.Skip(1)).Any(pair => pair.First.Marker.Origin != pair.Second.Marker.Origin
-            && pair.First.Marker.Chain != pair.Second.Marker.Chain);
-        if (time is null && isRecreated)
-        {
-            throw Rejection("is of a database that was recreated, so its end may lack the earlier data", chains);
         }
 
         var chain = chains.FindLast(one => time is null || one.Marker.Time <= time);

@@ -19,12 +19,15 @@ namespace ControlPlane.Server.Volumes;
 internal sealed partial record WalFile(
     DateTimeOffset Time, string Owner, string Claim, string Chain, long First, long? Last)
 {
+    /// <summary>No claim can have this name.</summary>
+    public const string DirectoryName = "_wal";
+
+    /// <summary>Starts the line of a marker's content that has the database's declared image.</summary>
+    public const string ImagePrefix = "image: ";
+
     private const string TimeFormat = "yyyyMMddTHHmmss.fff";
 
     public long SizeBytes { get; init; }
-
-    /// <summary>The <see cref="BackupName.Origin"/> of a marker's backup. Only a recovery looks it up.</summary>
-    public string? Origin { get; init; }
 
     public bool IsMarker => Last is null;
 
@@ -34,8 +37,7 @@ internal sealed partial record WalFile(
         $"{Time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture)}Z-{Owner}-{Claim}-{Chain}-{First:x}"
         + (IsMarker ? ".base" : $"-{Last:x}{BackupName.Extension}");
 
-    /// <summary>No claim can have this name.</summary>
-    public static string PrefixOf(Namespace team) => ClaimBackups.PrefixOf(team, "_wal");
+    public static string PrefixOf(Namespace team) => ClaimBackups.PrefixOf(team, DirectoryName);
 
     public static string HashOf(string text) =>
         Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)))[..16];

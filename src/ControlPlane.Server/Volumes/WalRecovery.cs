@@ -3,10 +3,6 @@ using System.Globalization;
 using System.IO.Compression;
 using System.Text;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Kinds.PersistentVolumes;
-using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Apps.Databases;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Images.Layers;
 using ControlPlane.Platform;
@@ -14,39 +10,12 @@ using ControlPlane.Server.Backups;
 
 namespace ControlPlane.Server.Volumes;
 
-/// <summary>What a restore to a time adds to a base backup. It is found from the storage alone (ADR 202).</summary>
+/// <summary>What a restore to a time adds to a base backup (ADR 202).</summary>
 internal sealed partial class WalRecovery(
     VolumeBackupSettings settings, string prefix, WalChain chain, DateTimeOffset? time, CancellationToken stop)
 {
     // A segment that gzip could not compress.
     private const int SegmentBytesMax = 17 << 20;
-
-    public required string BaseFile { get; init; }
-
-    public string? Warning => time is null ? $"the archive ends at {chain.End:u}; any later commit is missing" : null;
-
-    /// <param name="volume">The one that the target's claim has now, if any.</param>
-    /// <param name="pod">Any pod of its database.</param>
-    /// <exception cref="VolumeCopyException">The archive does not reach the target.</exception>
-    public static async Task<WalRecovery> FindAsync(VolumeBackupSettings settings, BackupOwner owner, Namespace team,
-        RecoveryTarget target, PersistentVolume? volume, Pod? pod, CancellationToken stop)
-    {
-        var backups = new ClaimBackups(settings, owner, ClaimBackups.PrefixOf(team, target.Claim), stop);
-        var bases = (await backups.CompleteAsync()).ToLookup(file => (file.Time, file.Owner));
-        var claim = WalFile.HashOf(target.Claim);
-        using var storage = settings.StorageOf(WalFile.PrefixOf(team));
-        var files = (await WalFile.ListAsync(storage, stop)).FindAll(file => file.Claim == claim
-            && (file.Owner == owner.Id || owner.Ancestors.Contains(file.Owner))
-            && (!file.IsMarker || bases.Contains((file.Time, file.Owner))));
-        files = files.ConvertAll(
-            file => file with { Origin = bases[(file.Time, file.Owner)].FirstOrDefault()?.Origin });
-        var found = WalChain.To(target.Time, files,
-            volume is null ? null : (DatabaseVolumes.ChainOf(volume, pod), volume.Metadata.CreationTimestamp));
-        return new(settings, WalFile.PrefixOf(team), found, target.Time, stop)
-        {
-            BaseFile = backups.Prefix + bases[(found.Marker.Time, found.Marker.Owner)].First().Text,
-        };
-    }
 
     /// <summary>Writes <c>recovery/</c> as a gzipped tar archive without an end, which the backup continues.</summary>
     /// <exception cref="VolumeCopyException">A batch is damaged, or lacks a segment.</exception>

@@ -52,6 +52,15 @@ public sealed class S3StorageTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_listing_tells_files_from_directories()
+    {
+        _names.AddRange(["a/", "b", "c/"]);
+        using var storage = Open();
+        Assert.Equal(["a", "c"], await storage.ListDirectoriesAsync(Stop));
+        Assert.Equal("b", Assert.Single(await storage.ListAsync(Stop)).Name);
+    }
+
+    [Fact]
     public async Task A_service_that_ignores_markers_and_ranges_causes_errors()
     {
         _names.AddRange(["a", "b"]);
@@ -110,8 +119,10 @@ public sealed class S3StorageTests : IAsyncLifetime
                 return Xml("CompleteMultipartUploadResult", "<Key>a</Key>");
             case "GET" when query["delimiter"] is not null:
                 var name = _names[_ignoresPositions ? 0 : _names.IndexOf(query["marker"] ?? "") + 1];
+                var entry = name.EndsWith('/') ? $"<CommonPrefixes><Prefix>{name}</Prefix></CommonPrefixes>"
+                    : $"<Contents><Key>{name}</Key><Size>1</Size></Contents>";
                 return Xml("ListBucketResult", $"<IsTruncated>{(name == _names[^1] ? "false" : "true")}</IsTruncated>"
-                    + $"<NextMarker>{name}</NextMarker><Contents><Key>{name}</Key><Size>1</Size></Contents>");
+                    + $"<NextMarker>{name}</NextMarker>{entry}");
             case "HEAD" when _stored is not null:
                 return new() { Content = new ByteArrayContent([]) { Headers = { ContentLength = _stored.Length } } };
             case "GET" when _stored is not null:

@@ -1,4 +1,5 @@
-using ControlPlane.Apps.Databases;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Apps.Operations;
 using ControlPlane.Platform;
 using ControlPlane.Server.Volumes;
 
@@ -40,17 +41,6 @@ public sealed class WalChainTests
     }
 
     [Fact]
-    public void Latest_rejects_a_recreated_database_but_not_a_rebuilt_member()
-    {
-        List<WalFile> files = [At(0, 1) with { Origin = "first" }, At(1, 1, 2), At(2, 3) with { Origin = "rebuilt" }];
-        Assert.Equal("rebuilt", WalChain.To(null, files).Marker.Origin);
-        files.Add(At(3, 1) with { Origin = "recreated", Chain = "empty" });
-        Assert.Matches("was recreated.*to 2030-01-01 01:00:00Z",
-            Assert.Throws<VolumeCopyException>(() => WalChain.To(null, files)).Message);
-        Assert.Equal("a", WalChain.To(Start.AddHours(1), files).Marker.Chain);
-    }
-
-    [Fact]
     public void Retention_fits_the_limit_and_never_breaks_a_chain_that_it_keeps()
     {
         var random = new Random(1);
@@ -77,10 +67,11 @@ public sealed class WalChainTests
     {
         Assert.Equal(1, WalFile.SegmentOf("000000020000000100000000") - WalFile.SegmentOf("0000000200000000000000FF"));
         Assert.All([At(1, 255), At(1, 255, 256)], file => Assert.Equal(file, WalFile.Parse(file.Name, 0)));
-        var target = RecoveryTarget.OfFlag("a.postgres-17", "2030-01-01 01:00:00.25+01");
-        Assert.Equal(new("a.postgres-17", Start.AddSeconds(0.25)), RecoveryTarget.OfBackupName(target.BackupName));
-        Assert.Throws<InputException>(() => RecoveryTarget.OfFlag("a", "2030-01-01T01:00"));
-        Assert.Throws<InputException>(() => RecoveryTarget.OfFlag("a", "0"));
+        var target = new RecoveryTarget("a.postgres-17", DatabaseRestore.ParseTime("2030-01-01 01:00:00.25+01"), "0f");
+        Assert.Equal(Start.AddSeconds(0.25), target.Time);
+        Assert.Equal(target, RecoveryTarget.OfBackupName(target.BackupName));
+        Assert.Throws<InputException>(() => DatabaseRestore.ParseTime("2030-01-01T01:00"));
+        Assert.Throws<InputException>(() => DatabaseRestore.ParseTime("0"));
     }
 
     private static WalFile At(int hour, long first, long? last = null) =>

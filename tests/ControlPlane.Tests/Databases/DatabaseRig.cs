@@ -25,7 +25,7 @@ internal sealed class DatabaseRig
 
     public DatabaseRig(int seed = 1)
     {
-        Api = new(Time) { VersionFloor = 7 };
+        Api = new(Time) { VersionFloor = 8 };
         Postgres = new(Api, new Random(seed));
         _runner = new(Api, Postgres.ExecAsync, Time);
         Api.Create(StorageClass.Resource, TestPipeline.Parse(

@@ -4,6 +4,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -35,6 +36,9 @@ public sealed class DatabaseServerTests
     [InlineData("clients: [{}]", "either app or podSelector")]
     [InlineData("clients: [{podSelector: {matchExpressions: [{key: a, operator: In}]}}]", "values")]
     [InlineData("request: {token: a, action: Restore}", "spec.request.backup")]
+    [InlineData("source: {}", "spec.source.backup")]
+    [InlineData("source: {backup: shop.postgres-16.at-latest}", "not a backup of a postgres-17 database")]
+    [InlineData("source: {backup: shop.postgres-17.at-latest, backupNamespace: gone}", "does not exist")]
     [InlineData("request: {token: a, action: Repair}", "spec.request.action")]
     public void An_invalid_field_is_named(string fields, string message) =>
         Assert.Contains(message, Assert.Throws<ApiException>(() => new DatabaseRig().Apply(fields)).Message);
@@ -170,6 +174,7 @@ public sealed class DatabaseServerTests
     [InlineData("of-redis")]
     [InlineData("missing")]
     [InlineData("shop.postgres-16.at-latest")]
+    [InlineData("shop.postgres-18.at-latest")]
     public async Task A_request_for_the_backup_of_another_engine_or_version_is_rejected(string backup)
     {
         var rig = await DatabaseRig.StartAsync();
@@ -178,6 +183,46 @@ public sealed class DatabaseServerTests
         var error = await Assert.ThrowsAsync<ApiException>(
             () => RequestAsync(rig, "replicas: 1", $"Restore, backup: {backup}"));
         Assert.Contains("is not a backup of a postgres-17 database", error.Message);
+    }
+
+    [Fact]
+    public async Task A_request_archives_the_last_commits_first_and_fails_if_the_result_does_not_open()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        await RequestAsync(rig, "version: 18", "Upgrade");
+        Assert.Equal(1, rig.Postgres.FlushCount);
+        rig.Postgres.IsClosed = true;
+        await RequestAsync(rig, "version: 18", "Restore, backup: shop.postgres-18.at-latest");
+        Assert.Equal(2, rig.Postgres.FlushCount);
+        Assert.Contains("cannot be opened", rig.Status.LastOperation?.Failure);
+    }
+
+    [Fact]
+    public async Task A_source_that_cannot_be_read_blocks_and_a_claim_that_is_lost_later_is_not_refilled()
+    {
+        const string Source = "source: {backup: shop.postgres-17.at-latest, backupNamespace: default}";
+        var rig = new DatabaseRig();
+        rig.Postgres.FailsRestores = true;
+        await ChangeAsync(rig, Source);
+        Assert.Contains("cannot restore spec.source: as told", rig.Status.Message);
+        Assert.Equal("", rig.Claims);
+
+        rig.Patch($"metadata: {{annotations: {{{RecoveryTarget.NamespaceUidAnnotation}: forged}}}}");
+        rig.Postgres.FailsRestores = false;
+        rig.Time.Advance(TimeSpan.FromMinutes(1));
+        await rig.SettleAsync();
+        rig.AssertWritable();
+        var pinned = rig.Api.All<VolumeRestore>().Single().Metadata.Annotations![RecoveryTarget.NamespaceUidAnnotation];
+        Assert.Equal(rig.Api.Find<Namespace>(null, "default")!.Metadata.Uid, pinned);
+
+        rig.Delete();
+        rig.Postgres.LoseClaims();
+        await rig.SettleAsync();
+        await ChangeAsync(rig, Source);
+        Assert.Contains("claim shop.postgres-17 is missing", rig.Status.Message);
+        Assert.Equal(1, rig.Postgres.RestoreCount);
+        await RequestAsync(rig, Source, "Restore, backup: shop.postgres-17.at-latest");
+        rig.AssertWritable();
     }
 
     [Fact]
@@ -258,6 +303,8 @@ public sealed class DatabaseServerTests
     [InlineData("databaseservers", "spec: {version: 18}", "statefulsets")]
     [InlineData("'*'", "status: {version: 18}", "only the server writes it")]
     [InlineData("'*'", "spec: {request: {token: a, action: Restore, backup: b, backupNamespace: default}}",
+        "backups/data")]
+    [InlineData("'*'", "spec: {source: {backup: shop.postgres-17.at-latest, backupNamespace: default}}",
         "backups/data")]
     public async Task A_writer_gains_no_permission(string resources, string change, string message)
     {

@@ -14,6 +14,7 @@ public sealed class DatabaseSimulationTests
 {
     private const string One = "replicas: 1", Three = "replicas: 3";
     private const string Restore = "action: Restore, backup: shop.postgres-17.at-latest";
+    private const string RestoreLater = "action: Restore, backup: shop.postgres-18.at-latest";
 
     private static readonly int Seed = int.Parse(Environment.GetEnvironmentVariable("PROPERTY_SEED") ?? "1");
 
@@ -32,6 +33,13 @@ public sealed class DatabaseSimulationTests
         ["restore three"] = new(Three, Three, Restore),
         ["rotate three"] = new(Three, Three, "action: Rotate"),
         ["upgrade"] = new(One, "version: 18", "action: Upgrade"),
+        ["undo an upgrade"] = new(One, "version: 17", "action: UndoUpgrade") { Prelude = UpgradeAsync },
+        ["discard"] = new(Three, Three, "action: Discard") { Prelude = RestoreAsync },
+        ["fill from a source"] = new(null, "source: {backup: shop.postgres-17.at-latest}"),
+        ["restore a lost claim"] = new(One, One, Restore) { Prelude = LoseClaimsAsync },
+        ["restore three lost claims"] = new(Three, Three, Restore) { Prelude = LoseClaimsAsync },
+        ["restore a later version"] = new(One, "version: 18", RestoreLater),
+        ["restore a later version of three"] = new(Three, "version: 18", RestoreLater),
     };
 
     private enum Fault
@@ -56,14 +64,15 @@ public sealed class DatabaseSimulationTests
             if (seen.Add((key, rig.Api.Find(key)?.ResourceVersion))) throw new IOException("stopped");
         };
         var starts = rig.Postgres.StartCount;
+        var restores = rig.Postgres.RestoreCount;
         rig.Apply(change.With(rig));
         await rig.SettleAsync();
 
         Assert.Null(rig.Status.LastOperation?.Failure ?? rig.Status.Message);
         Assert.Equal(change.Request is not null, rig.Status.LastOperation is not null);
         Assert.Equal(change.After == Three ? 3 : 1, rig.Status.ReadyMembers);
-        Assert.Equal(change.Request == Restore ? 1 : 0, rig.Postgres.RestoreCount);
-        Assert.InRange(rig.Postgres.StartCount - starts, 1, 3);
+        Assert.Equal(change.Restores ? 1 : 0, rig.Postgres.RestoreCount - restores);
+        Assert.InRange(rig.Postgres.StartCount - starts, name == "discard" ? 0 : 1, 3);
         rig.AssertWritable();
     }
 
@@ -130,7 +139,28 @@ public sealed class DatabaseSimulationTests
         rig.Apply(change.Before);
         await rig.SettleAsync();
         Assert.True(starts == rig.Postgres.StartCount, "the adoption has restarted a pod");
+        if (change.Prelude is { } prelude) await prelude(rig);
         return rig;
+    }
+
+    private static async Task UpgradeAsync(DatabaseRig rig)
+    {
+        rig.Apply(Cases["upgrade"].With(rig));
+        await rig.SettleAsync();
+        rig.Postgres.ReturnsToEarlierData = true;
+    }
+
+    private static async Task RestoreAsync(DatabaseRig rig)
+    {
+        rig.Apply(Cases["restore three"].With(rig));
+        await rig.SettleAsync();
+        rig.Postgres.GiveUpReplacedRows();
+    }
+
+    private static Task LoseClaimsAsync(DatabaseRig rig)
+    {
+        rig.Postgres.LoseClaims();
+        return rig.SettleAsync();
     }
 
     private static async Task InterruptEveryWriteAsync(Case change, int seed)
@@ -148,7 +178,10 @@ public sealed class DatabaseSimulationTests
     /// <returns>Whether the operation had that many writes.</returns>
     private static async Task<bool> InterruptAsync(Case change, int seed, int write, Fault fault)
     {
+        var needsServer = change.Prelude is not null || change.Fills;
+        if (fault == Fault.ClientKilled && needsServer) fault = Fault.OperationForgotten;
         var rig = await PrepareAsync(change, seed * 1000 + write, fault == Fault.ClientKilled);
+        var restores = rig.Postgres.RestoreCount;
         var manifest = change.With(rig);
         var left = write;
         rig.Postgres.FailoversLeft = write < 8 ? 2 : 0;
@@ -168,15 +201,16 @@ public sealed class DatabaseSimulationTests
         if (rig.Server is null) rig.Apply(fault == Fault.ManifestRolledBack ? change.Before ?? One : manifest);
         await rig.SettleAsync();
 
-        // A user must only resolve a version that is not the data's, and ask again for a creation that is forgotten.
-        if (change.After == "version: 18") rig.Apply($"version: {rig.Status.Version}");
+        // A user must only resolve a version that is not the data's, and ask again for a claim that is still missing.
+        if (change.After.StartsWith("version")) rig.Apply($"version: {rig.Status.Version}");
+        if (rig.Claims == "" && change.Request == Restore) rig.Apply(change.With(rig));
         if (change.Before is null) rig.Patch("spec: {request: {action: Apply, token: again}}");
         rig.Postgres.FailoversLeft = 0;
         rig.Time.Advance(TimeSpan.FromMinutes(1));
         await rig.SettleAsync();
         rig.AssertWritable();
         Assert.Equal(rig.Status.Members, rig.Status.ReadyMembers);
-        Assert.InRange(rig.Postgres.RestoreCount, 0, 1);
+        Assert.InRange(rig.Postgres.RestoreCount - restores, 0, 1);
         var secret = rig.Postgres.Find(Secret.Resource, SimulatedPostgres.Name)!;
         Assert.All(rig.Postgres.All(StatefulSet.Resource),
             set => Assert.True(DatabaseCredentials.IsUsedBy(set, secret)));
@@ -185,6 +219,13 @@ public sealed class DatabaseSimulationTests
 
     private sealed record Case(string? Before, string After, string? Request = null)
     {
+        /// <summary>Runs once the controller has adopted the database.</summary>
+        public Func<DatabaseRig, Task>? Prelude { get; init; }
+
+        public bool Fills => After.StartsWith("source");
+
+        public bool Restores => Fills || Request is Restore or RestoreLater;
+
         public string With(DatabaseRig rig) => Request is null ? After
             : $"{After}, request: {{{Request}, token: {rig.Server?.Status.RequestToken ?? "none"}}}";
     }

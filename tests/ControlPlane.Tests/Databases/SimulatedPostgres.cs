@@ -39,6 +39,7 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
     private HashSet<int> _expected = [];
     private string? _primary;
     private bool _isForgotten;
+    private int _firstKeptRow = 1;
 
     /// <summary>The rows are the numbers from 1 to this.</summary>
     public int RowCount { get; private set; }
@@ -50,6 +51,15 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
     public int FailoversLeft { get; set; }
 
     public bool FailsRestores { get; set; }
+
+    /// <summary>Whether a server may start on the data of another major version, which lacks the later rows.</summary>
+    public bool ReturnsToEarlierData { get; set; }
+
+    /// <summary>Whether the database app rejects connections.</summary>
+    public bool IsClosed { get; set; }
+
+    /// <summary>The number of times that a primary has archived its newest commits.</summary>
+    public int FlushCount { get; private set; }
 
     /// <summary>The pods that get no node.</summary>
     public HashSet<string> Unschedulable { get; } = [];
@@ -77,7 +87,8 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
         Insert();
         var kept = All(PersistentVolumeClaim.Resource).Where(ClaimSteps.HasData).Select(claim => DiskOf(claim)!)
             .SelectMany(disk => disk.SetAside.Concat(disk.Rows ?? []));
-        Assert.True(!Enumerable.Range(1, RowCount).Except(kept).Any(), "data loss: the only copy of a row was deleted");
+        var wanted = Enumerable.Range(_firstKeptRow, RowCount + 1 - _firstKeptRow);
+        Assert.True(!wanted.Except(kept).Any(), "data loss: the only copy of a row was deleted");
     }
 
     /// <summary>Promotes a standby that has all rows, as Patroni's quorum does.</summary>
@@ -98,12 +109,30 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
     /// <summary>Stops the app, for a test that deletes the data on purpose.</summary>
     public void ForgetRows() => _isForgotten = true;
 
+    /// <summary>Destroys all claims with their pods, and expects only the rows that are written from now on.</summary>
+    public void LoseClaims()
+    {
+        foreach (var claim in All(PersistentVolumeClaim.Resource))
+        {
+            Patch(PersistentVolumeClaim.Resource, NameOf(claim), "{'metadata': {'finalizers': null}}");
+            api.Delete(KeyOf(PersistentVolumeClaim.Resource, claim));
+        }
+
+        foreach (var pod in All(Pod.Resource)) Remove(NameOf(pod));
+        _firstKeptRow = RowCount + 1;
+    }
+
+    /// <summary>Permits the loss of the rows that only replaced data has, as a user does who discards it.</summary>
+    public void GiveUpReplacedRows() => _firstKeptRow = RowCount + 1;
+
     public Task<string?> ExecAsync(Pod pod, string[] command, CancellationToken stop)
     {
         stop.ThrowIfCancellationRequested();
         var isPrimary = pod.Metadata.Name == _primary;
         var succeeds = _instances.ContainsKey(pod.Metadata.Name);
         if (command[2].Contains("GET /primary")) succeeds = isPrimary;
+        if (command[2].Contains("pg_switch_wal") && isPrimary) FlushCount++;
+        if (command[2].TrimEnd().EndsWith("-c 'select 1'") && IsClosed) succeeds = false;
         if (command[2].Contains("POST /switchover") && isPrimary)
         {
             if (Standbys().Contains(FirstPod)) Replicate(FirstPod);
@@ -263,6 +292,7 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
         if (isForeign) disk.SetAside.UnionWith(disk.Rows!);
         if (isForeign) disk.Rows = null;
         if (seeds) disk.Rows ??= [];
+        if (ReturnsToEarlierData) _expected.IntersectWith(disk.Rows!);
         disk.History = history;
         _instances[name] = new Instance(pod.Text("metadata", "uid"), disk, history);
         StartCount++;
@@ -318,6 +348,7 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
         var labels = pod.Metadata.Labels!;
         if (selector?.All(pair => labels.GetValueOrDefault(pair.Key) == pair.Value.Text()) != true) return;
         var (_, disk, history) = _instances[_primary];
+        if (disk.IsSuperseded) return;
         var standbys = Standbys().FindAll(one => one != Lagging);
         if (history != "" && standbys.Count == 0) return;
         Assert.True(disk.Rows!.IsSupersetOf(_expected), "data loss: a server with stale data accepts writes");
@@ -336,7 +367,14 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
             """);
         if (FailsRestores) return;
         var resource = PersistentVolumeClaim.Resource;
-        var old = Find(resource, restore.Text("spec", "claim"))!;
+        _expected = [1];
+        RestoreCount++;
+        if (Find(resource, restore.Text("spec", "claim")) is not { } old)
+        {
+            CreateClaim(restore);
+            return;
+        }
+
         Remove(FirstPod);
         Patch(resource, NameOf(old), "{'metadata': {'finalizers': null}}");
         api.Delete(KeyOf(resource, old));
@@ -345,8 +383,19 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
         claim["spec"]!["volumeName"] = AddDisk([1]);
         var created = api.Create(resource, claim).As<PersistentVolumeClaim>();
         api.Create(resource, PreviousClaim.DocumentOf(created, old.Text("spec", "volumeName")));
-        _expected = [1];
-        RestoreCount++;
+    }
+
+    // The app stops writing to the data of another version, which a restore gives up.
+    private void CreateClaim(JsonObject restore)
+    {
+        foreach (var disk in _disks.Values) disk.IsSuperseded = true;
+        var claim = Parse($$"""
+            {'metadata': {'name': '{{restore.Text("spec", "claim")}}'}, 'spec': {'volumeName': '{{AddDisk([1])}}',
+              'accessModes': ['ReadWriteOnce'],
+              'resources': {'requests': {'storage': '{{restore["spec"]!["size"]}}'} } } }
+            """);
+        foreach (var field in (string[])["labels", "annotations"]) claim.Metadata().Restore(field, restore.Metadata());
+        api.Create(PersistentVolumeClaim.Resource, claim);
     }
 
     private sealed record Instance(string Uid, Disk Disk, string History);
@@ -359,5 +408,7 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
         public HashSet<int> SetAside { get; } = [];
 
         public string History { get; set; } = "";
+
+        public bool IsSuperseded { get; set; }
     }
 }

@@ -18,7 +18,7 @@ internal sealed record DatabaseRequest
     /// <summary>For Rebuild: a, b or c.</summary>
     public string? Member { get; init; }
 
-    /// <summary>For Rebuild: whether the member's data from before a restore may be deleted too.</summary>
+    /// <summary>Whether a member's data from before a restore may be deleted, in a Rebuild or a Restore.</summary>
     public bool? Discard { get; init; }
 
     /// <summary>For Restart: the image to run until spec.image changes, such as a newer digest of its tag.</summary>

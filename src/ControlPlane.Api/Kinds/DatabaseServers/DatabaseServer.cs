@@ -88,6 +88,20 @@ internal sealed record DatabaseServerSpec
 
     /// <summary>An operation to run once.</summary>
     public DatabaseRequest? Request { get; init; }
+
+    /// <summary>The backup that gives the database its first data. It is not read once there has been any.</summary>
+    [Field(Since = 8)]
+    public DatabaseSource? Source { get; init; }
+}
+
+/// <summary>A backup of a database with the same engine and major version.</summary>
+internal sealed record DatabaseSource
+{
+    /// <summary>A VolumeBackup, CLAIM.at-latest or CLAIM.at-TIME. The last two may end in .HISTORY.</summary>
+    public string Backup { get; init => field = value ?? ""; } = "";
+
+    /// <summary>The backup's namespace. Defaults to the database's.</summary>
+    public string? BackupNamespace { get; init; }
 }
 
 /// <summary>Pods that may connect. Exactly one field is set.</summary>

@@ -19,7 +19,7 @@ internal sealed class DatabaseServerRules() : KindRules(hasStatus: true, hasGene
     private static readonly (string Field, string Action)[] RequestFields =
     [
         ("backup", DatabaseAction.Restore), ("backupNamespace", DatabaseAction.Restore),
-        ("member", DatabaseAction.Rebuild), ("discard", DatabaseAction.Rebuild), ("image", DatabaseAction.Restart),
+        ("member", DatabaseAction.Rebuild), ("image", DatabaseAction.Restart),
     ];
 
     internal override void Check(ObjectCheck document)
@@ -64,6 +64,9 @@ internal sealed class DatabaseServerRules() : KindRules(hasStatus: true, hasGene
         }
 
         if (spec.Child("request") is { } request) CheckRequest(request);
+        if (spec.Child("source") is not { } source) return;
+        source.RequireSyntax("backup", ObjectNames.Dns1123SubdomainProblem);
+        source.Syntax("backupNamespace", ObjectNames.Dns1123LabelProblem);
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
@@ -110,6 +113,11 @@ internal sealed class DatabaseServerRules() : KindRules(hasStatus: true, hasGene
         if (action == DatabaseAction.Rebuild) request.RequireOneOf("member", "a", "b", "c");
         request.Syntax("backupNamespace", ObjectNames.Dns1123LabelProblem);
         request.Syntax("image", ImageProblem);
+        if (request.Has("discard") && action is not (DatabaseAction.Rebuild or DatabaseAction.Restore))
+        {
+            request.Forbidden("discard", "only the actions Rebuild and Restore have this field; remove it");
+        }
+
         foreach (var (field, owner) in RequestFields.Where(one => one.Action != action && request.Has(one.Field)))
         {
             request.Forbidden(field, $"only the action {owner} has this field; remove it");

@@ -1,9 +1,12 @@
 using System.CommandLine;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Cli;
+using ControlPlane.Cli.Follow;
 using ControlPlane.Commands.Objects;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Platform;
@@ -80,41 +83,76 @@ internal sealed class DatabaseCommand(
             Description = "Instead, PostgreSQL's data at a time or an age, such as 2030-01-31T14:05Z or 10m, or latest",
             HelpName = "TIME",
         };
+        var history = new Option<string?>("--history")
+        {
+            Description = "Instead, a history of `backup histories`, at its end or at --time",
+            HelpName = "[NAMESPACE/]ID",
+        };
         var beside = new Option<bool>("--beside") { Description = "Open it as a copy, and leave PostgreSQL as it is" };
         var command = new Command("restore", "Replace the data with that of a backup.")
         {
-            _engine, backup, time, beside, confirmation.Option,
+            _engine, backup, time, history, beside, confirmation.Option,
         };
-        return Define(command, async (database, parsed, stop) =>
+        return define(command, async (app, parsed, stop) =>
         {
+            var database = await DatabaseSession.OpenForRestoreAsync(app, EngineOf(parsed), stop);
             var isBeside = parsed.GetValue(beside);
             if (database.Engine != DatabaseEngine.Postgres && (isBeside || parsed.GetValue(time) is not null))
             {
                 throw new InputException("--time and --beside work only with postgres; leave them out");
             }
 
-            var name = await ChooseBackupAsync(database, parsed.GetValue(backup), parsed.GetValue(time), stop);
-            if (isBeside) await new BesideDatabase(database, stop).OpenAsync(name);
-            else await database.RestoreAsync(name, ConfirmAsync, stop);
+            var (name, source) = await ChooseBackupAsync(
+                database, parsed.GetValue(backup), parsed.GetValue(time), parsed.GetValue(history), stop);
+            if (isBeside) await OpenBesideAsync(database, name, source, stop);
+            else await new DatabaseRestore(database, stop) { History = source }.RunAsync(name, ConfirmAsync);
+            return ExitCode.Success;
 
             Task ConfirmAsync() => confirmation.RequireAsync(parsed, database.CurrentData, stop);
         });
     }
 
-    private static async Task<string> ChooseBackupAsync(
-        DatabaseSession database, string? backup, string? time, CancellationToken stop)
+    private static async Task<(string Name, BackupHistory? History)> ChooseBackupAsync(
+        DatabaseSession database, string? backup, string? time, string? history, CancellationToken stop)
     {
-        if (time is null)
+        var cluster = database.App.Cluster;
+        if (time is null && history is null)
         {
-            backup ??= (await VolumeCommand.LastBackupAsync(database.App.Cluster, database.Claim, stop)).Text("name");
+            backup ??= (await VolumeCommand.LastBackupAsync(cluster, database.Claim, stop)).Text("name");
             await database.CheckBackupAsync(backup, stop);
-            return backup;
+            return (backup, null);
         }
 
-        if (backup is not null) throw new InputException("--time excludes --backup; specify one of them");
-        var target = RecoveryTarget.OfFlag(database.Claim, time);
-        await database.FlushArchiveAsync(stop);
-        return target.BackupName;
+        if (backup is not null)
+        {
+            var flag = time is null ? "--history" : "--time";
+            throw new InputException($"{flag} excludes --backup; specify one of them");
+        }
+
+        var moment = DatabaseRestore.ParseTime(time ?? RecoveryTarget.Latest);
+        if (history is null) return (new RecoveryTarget(database.Claim, moment).BackupName, null);
+        var (found, other) = await BackupHistories.FindAsync(cluster, history, stop);
+        var own = DatabaseClaimName.Parse(database.Claim);
+        if (DatabaseClaimName.Parse(found.Claim)?.Engine != database.Engine.Name || found.Version < own?.Version)
+        {
+            throw new InputException($"--history: {found.Id} is of the claim {found.Claim}; choose one of "
+                + $"{database.Engine.Name} {own?.Version} or later, or create a database of its version");
+        }
+
+        var name = new RecoveryTarget(found.Claim, moment, found.Id).BackupName;
+        return (other is null ? name : $"{other}/{name}", found);
+    }
+
+    private static async Task OpenBesideAsync(
+        DatabaseSession database, string backup, BackupHistory? history, CancellationToken stop)
+    {
+        if (history?.Version > DatabaseClaimName.Parse(database.Claim)?.Version)
+        {
+            throw new InputException($"--beside needs the database's own version, and {history!.Id} is of a later one");
+        }
+
+        if (RecoveryTarget.OfBackupName(backup) is not null) await database.FlushArchiveAsync(stop);
+        await new BesideDatabase(database, stop).OpenAsync(backup);
     }
 
     private Command Close() => Define(new("close", "Delete the copy that `restore --beside` has opened.") { _engine },
@@ -149,7 +187,7 @@ internal sealed class DatabaseCommand(
             }
             else if (name == "import") await import.UndoAsync();
             else if (name == "upgrade") await maintenance.UndoUpgradeAsync();
-            else await database.RestoreAsync(backup: null, () => Task.CompletedTask, stop);
+            else await new DatabaseRestore(database, stop).RunAsync(backup: null, () => Task.CompletedTask);
         });
     }
 

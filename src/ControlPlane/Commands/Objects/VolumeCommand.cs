@@ -56,6 +56,7 @@ internal static class VolumeCommand
         {
             Description = "Instead, the claim's newest file, even without a VolumeBackup; for administrators",
         };
+        var history = Text("--history", "[NAMESPACE/]ID", "Instead, the latest state of one of `backup histories`");
         var size = Text("--size", "QUANTITY", "The size of a new claim (default: that of the backup's claim)");
         var replace = new Option<bool>("--replace")
         {
@@ -67,7 +68,7 @@ internal static class VolumeCommand
             controlplane volume restore data-db-0 --replace    # after its node was lost
             """)
         {
-            backup, file, latest, size, replace, node, confirmation.Option,
+            backup, file, latest, history, size, replace, node, confirmation.Option,
         };
         return WithAction(command, terminal, () => VolumeRestore.Resource, async (spec, cluster, parsed, stop) =>
         {
@@ -75,7 +76,18 @@ internal static class VolumeCommand
             spec["replace"] = parsed.GetValue(replace);
             spec["file"] = parsed.GetValue(file);
             spec["size"] = parsed.GetValue(size);
-            if (parsed.GetValue(latest))
+            if (parsed.GetValue(history) is { } id)
+            {
+                if (spec["file"] is not null || parsed.GetValue(backup) is not null)
+                {
+                    throw new InputException("--history excludes --backup and --file; specify one of them");
+                }
+
+                var (found, other) = await BackupHistories.FindAsync(cluster, id, stop);
+                spec["backup"] = new RecoveryTarget(found.Claim, null, found.Id).BackupName;
+                spec["backupNamespace"] = other;
+            }
+            else if (parsed.GetValue(latest))
             {
                 if (spec["file"] is not null || parsed.GetValue(backup) is not null)
                 {
@@ -112,7 +124,8 @@ internal static class VolumeCommand
         {
             [var only] => only.Metadata(),
             [] => throw new UserException($"claim {claim} has no backup; name another with --backup, from: "
-                + $"controlplane get volumebackups -n {cluster.Namespace}"),
+                + $"controlplane get volumebackups -n {cluster.Namespace}, or use --history, from: "
+                + $"controlplane backup histories -n {cluster.Namespace}"),
             _ => throw new UserException($"claim {claim} was recreated, so its last backup may lack the earlier "
                 + $"data; choose {string.Join(" or ", lasts.Select(Describe))}"),
         };

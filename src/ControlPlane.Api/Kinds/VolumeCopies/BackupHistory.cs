@@ -1,0 +1,49 @@
+using System.Collections.Immutable;
+using System.Text.Json.Serialization;
+
+namespace ControlPlane.Api.Kinds.VolumeCopies;
+
+/// <summary>What the storage has of one claim and its data, apart from others with its name (ADR 245).</summary>
+/// <param name="Namespace">Its name when the backups were written.</param>
+/// <param name="First">The time of its oldest backup.</param>
+/// <param name="Last">The latest moment that can be restored.</param>
+internal sealed record BackupHistory(
+    string Id, string Namespace, string NamespaceUid, string Claim, DateTimeOffset First, DateTimeOffset Last)
+{
+    /// <summary>Several if a database's member was rebuilt. Empty for the backups of release 0.3.</summary>
+    public ImmutableArray<string> ClaimUids { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    public int BackupCount { get; init; }
+
+    /// <summary>A database's major version.</summary>
+    public int? Version { get; init; }
+
+    /// <summary>The image that was declared for a database at its last base backup, if that is recorded.</summary>
+    public string? Image { get; init; }
+
+    /// <summary>The first moment of its WAL archive. Null if only its backups can be restored.</summary>
+    public DateTimeOffset? ArchivedSince { get; init; }
+
+    /// <summary>Whether later WAL exists, which a missing segment makes useless.</summary>
+    public bool EndsAtGap { get; init; }
+
+    /// <summary>Whether this cluster has no namespace with its UID.</summary>
+    public bool IsNamespaceGone { get; init; }
+
+    /// <summary>Whether a cluster wrote it from which this one does not descend, such as a restored copy.</summary>
+    public bool IsOfOtherCluster { get; init; }
+}
+
+/// <summary>The response at <see cref="Path"/>, whose parameters <c>namespace</c> and <c>claim</c> filter.</summary>
+internal sealed record BackupHistoryList(ImmutableArray<BackupHistory> Items)
+{
+    public const string Path = "/controlplane/v1/backup-histories";
+
+    /// <summary>Without a filter: the last write of a cluster from which this one was restored.</summary>
+    public DateTimeOffset? LastWriteOfOriginal { get; init; }
+}
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(BackupHistoryList))]
+internal sealed partial class BackupHistoryJson : JsonSerializerContext;

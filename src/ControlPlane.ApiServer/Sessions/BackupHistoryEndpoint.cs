@@ -1,0 +1,36 @@
+using System.Text.Json;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Http;
+using Microsoft.AspNetCore.Http;
+
+namespace ControlPlane.ApiServer.Sessions;
+
+/// <summary>Reads the backup storage.</summary>
+/// <param name="namespace">Null for all, including those that no longer exist.</param>
+/// <param name="claim">Selects that claim, and for a database its other versions. May be null.</param>
+internal delegate Task<BackupHistoryList> BackupHistoryReader(
+    string? @namespace, string? claim, CancellationToken stop);
+
+/// <summary>Serves <see cref="BackupHistoryList.Path"/>.</summary>
+internal sealed class BackupHistoryEndpoint(BackupHistoryReader read)
+{
+    /// <summary>A listing needs the permission to restore all that it shows.</summary>
+    public static AccessRequest AccessOf(HttpRequest request) =>
+        AccessRequest.For("get", VolumeBackup.Resource, Optional(request, "namespace"), subresource: "data");
+
+    public async Task ServeAsync(HttpContext http)
+    {
+        var request = http.Request;
+        if (request.Method != HttpMethods.Get) throw ApiErrors.MethodNotAllowed();
+        var list = await read(Optional(request, "namespace"), Optional(request, "claim"), http.RequestAborted);
+        http.Response.ContentType = "application/json";
+        http.Response.Headers.CacheControl = "no-cache, private";
+        var body = JsonSerializer.SerializeToUtf8Bytes(list, BackupHistoryJson.Default.BackupHistoryList);
+        await http.Response.Body.WriteAsync(body, http.RequestAborted);
+    }
+
+    private static string? Optional(HttpRequest request, string name) =>
+        request.Text(name) is [_, ..] value ? value : null;
+}

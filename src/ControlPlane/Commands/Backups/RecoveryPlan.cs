@@ -1,0 +1,130 @@
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Health.Surveys;
+
+namespace ControlPlane.Commands.Backups;
+
+/// <summary>A claim whose node is fenced or deleted, with either the history to restore or advice.</summary>
+internal sealed record LostClaim(string Namespace, string Name, string Node)
+{
+    public BackupHistory? History { get; init; }
+
+    /// <summary>The database that restores it, or null if a VolumeRestore does.</summary>
+    public string? Server { get; init; }
+
+    /// <summary>Whether the claims of its standbys are on deleted nodes, so that they can be given up.</summary>
+    public bool DiscardsStandbys { get; init; }
+
+    /// <summary>Why it is not restored, and what to do instead.</summary>
+    public string? Advice { get; init; }
+
+    /// <summary>Whether the claim has no data that is worth a restore.</summary>
+    public bool IsDisposable { get; init; }
+
+    public string BackupName =>
+        new RecoveryTarget(History!.Claim, History.EndsAtGap ? History.Last : null, History.Id).BackupName;
+}
+
+/// <summary>Decides what <c>backup recover</c> does with each lost claim. Pure.</summary>
+internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<PersistentVolume> volumes, List<Node> nodes,
+    List<DatabaseServer> servers, IReadOnlyList<BackupHistory> histories)
+{
+    private readonly Dictionary<string, Node> _nodes = nodes.ToDictionary(node => node.Metadata.Name);
+
+    private readonly Dictionary<string, string?> _nodesByVolume =
+        volumes.ToDictionary(volume => volume.Metadata.Name, volume => volume.LocalNode);
+
+    public List<LostClaim> Find() =>
+    [
+        .. from claim in claims
+           where IsLost(claim) && IsInUse(claim)
+           let step = StepFor(claim)
+           where step is not null
+           select step,
+    ];
+
+    private string? NodeOf(PersistentVolumeClaim claim) =>
+        _nodesByVolume.GetValueOrDefault(claim.Spec.VolumeName ?? "");
+
+    // A node that is only down may return with newer data than any backup has.
+    private bool IsLost(PersistentVolumeClaim claim) => NodeOf(claim) is { } name
+        && _nodes.GetValueOrDefault(name) is null or { IsOutOfService: true, IsReady: false };
+
+    private bool IsInUse(PersistentVolumeClaim claim) => !claim.Metadata.IsBeingDeleted
+        && FirstOf(claim)?.Metadata.Annotations?.ContainsKey(DatabaseAnnotations.Upgrade) != true
+        && !(DisposableClaims.Includes(claim.Metadata) && PreviousClaim.OriginalOf(claim.Metadata.Name) is not null);
+
+    /// <summary>Returns the claim itself, or for a standby that of member a.</summary>
+    private PersistentVolumeClaim? FirstOf(PersistentVolumeClaim claim) => DatabaseMembers.IsAdded(claim.Metadata)
+        ? Find(claim.Metadata.Namespace, Path.GetFileNameWithoutExtension(claim.Metadata.Name)) : claim;
+
+    private PersistentVolumeClaim? Find(string? team, string name) =>
+        claims.Find(claim => claim.Metadata.Namespace == team && claim.Metadata.Name == name);
+
+    private LostClaim? StepFor(PersistentVolumeClaim claim)
+    {
+        var lost = new LostClaim(claim.Metadata.Namespace!, claim.Metadata.Name, NodeOf(claim)!);
+        if (DisposableClaims.Includes(claim.Metadata))
+        {
+            return lost with { IsDisposable = true, Advice = $"it needs no backup; {StartEmpty(lost)}" };
+        }
+
+        var first = FirstOf(claim);
+        var database = first?.Metadata.Labels?.ContainsKey(AppLabels.Database) == true
+            ? DatabaseClaimName.Parse(first.Metadata.Name) : null;
+        if (database is null) return WithHistory(lost, claim);
+
+        var standbys = DatabaseMembers.Added.Select(member => Find(lost.Namespace, $"{first!.Metadata.Name}.{member}"))
+            .OfType<PersistentVolumeClaim>().ToList();
+        var flags = $"-a {database.Stem} -n {lost.Namespace}";
+        if (standbys.Append(first!).Any(member => NodeOf(member) is not null && !IsLost(member)))
+        {
+            var member = DatabaseMembers.MemberOf(claim.Metadata) ?? DatabaseMembers.First;
+            return lost with
+            {
+                Advice = $"another member has newer data; run: controlplane app db rebuild postgres {member} {flags}",
+            };
+        }
+
+        if (!ReferenceEquals(claim, first)) return null;
+        var hasServer = servers.Exists(
+            server => server.Metadata.Namespace == lost.Namespace && server.Metadata.Name == database.Server);
+        var step = WithHistory(lost, claim);
+        if (step.History is null) return step;
+        if (!hasServer && (standbys.Count > 0 || step.History.Claim != lost.Name))
+        {
+            var command = $"controlplane app db restore {database.Engine} --history {step.History.Id} {flags}";
+            return lost with { Advice = $"it has no DatabaseServer; run: {command}" };
+        }
+
+        return step with
+        {
+            Server = hasServer ? database.Server : null,
+            DiscardsStandbys = standbys.Count > 0 && standbys.TrueForAll(one => !_nodes.ContainsKey(NodeOf(one) ?? "")),
+        };
+    }
+
+    private LostClaim WithHistory(LostClaim lost, PersistentVolumeClaim claim)
+    {
+        var newest = histories.Where(one => one is { IsNamespaceGone: false, IsOfOtherCluster: false })
+            .Where(one => one.Namespace == lost.Namespace && DatabaseClaimName.AreRelated(lost.Name, one.Claim))
+            .MaxBy(one => one.Last);
+        if (newest is null) return lost with { Advice = $"it has no backup; {StartEmpty(lost)}" };
+        var isOwn = newest.Claim == lost.Name
+            && (newest.ClaimUids.IsEmpty || newest.ClaimUids.Contains(claim.Metadata.Uid));
+        var isUpgraded = newest.Version > DatabaseClaimName.Parse(lost.Name)?.Version;
+        return isOwn || isUpgraded ? lost with { History = newest } : lost with
+        {
+            Advice = "the newest backups are of another claim, which may have been empty; choose a --history from: "
+                + $"controlplane backup histories -n {lost.Namespace}",
+        };
+    }
+
+    private static string StartEmpty(LostClaim lost) =>
+        $"to start empty, run: kubectl delete pvc -n {lost.Namespace} {lost.Name}";
+}
