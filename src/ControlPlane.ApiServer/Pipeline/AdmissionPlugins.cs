@@ -37,6 +37,7 @@ internal static class AdmissionPlugins
         new IngressPolicyAdmission(pipeline.Context),
         new LocalVolumeAdmission(pipeline.Authorizer),
         new DatabaseAdmission(pipeline.Authorizer),
+        new HoldAdmission(),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),
 
         // After the built-in checks, and before anything is allocated or charged.

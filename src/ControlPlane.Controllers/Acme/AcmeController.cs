@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
@@ -75,6 +76,7 @@ internal sealed class AcmeController : IController
 
     private Plan Sweep(World world)
     {
+        if (ClusterHold.IsIn(world.Get<ConfigMap>(ClusterHold.Key.Namespace, ClusterHold.Key.Name))) return new Plan();
         var ordering = _hostsByNamespace.Values;
         var sweep = new AcmeSweep(world, _memory, ordering);
         _overdue!.Set(sweep.Overdue);

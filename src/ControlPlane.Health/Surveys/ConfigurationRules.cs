@@ -69,7 +69,7 @@ internal static class ConfigurationRules
 
     private static IEnumerable<Symptom> Held(ClusterSurvey survey)
     {
-        if (!survey.Hold.IsHeld) yield break;
+        if (!survey.Hold.IsHeld || StorageRules.IsHeld(survey.Foremost)) yield break;
         yield return new("all CronJobs and Workflows", "are held",
             $"suspend what must not repeat, then run: {ScheduleHold.ReleaseCommand}");
     }

@@ -1,8 +1,9 @@
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Surveys;
 
-/// <summary>The rules about the place to which backups are written (ADR 245).</summary>
+/// <summary>The rules about the backup storage, and a cluster that may not write to it (ADR 245).</summary>
 internal static class StorageRules
 {
     private const string Problem = "controlplane_backup_directory_problem";
@@ -12,7 +13,21 @@ internal static class StorageRules
     [
         SurveyRule.OfHosts("backup-directory", DoctorCheck.Backup, OfDirectory),
         SurveyRule.OfServers("backup-directories", DoctorCheck.Backup, Differing),
+        SurveyRule.OfLeader("held", DoctorCheck.Schedules, Held),
     ];
+
+    public static bool IsHeld(Scrape? server) => server?["controlplane_cluster_held"] == 1;
+
+    private static IEnumerable<Symptom> Held(Scrape leader)
+    {
+        if (!IsHeld(leader)) yield break;
+        yield return new("the cluster", "is held: only databases run, and nothing is backed up or posted",
+            $"unless this is a rehearsal, run: {ClusterHold.ResumeCommand}")
+        {
+            Severity = ProblemSeverity.Error,
+            Delay = TimeSpan.Zero,
+        };
+    }
 
     private static IEnumerable<Symptom> OfDirectory(string server, Scrape metrics)
     {

@@ -10,6 +10,9 @@ internal sealed class BackupConfiguration(
 {
     public BackupSetup Setup => new(findSetup());
 
+    /// <summary>Returns whether the cluster is held. The locations of all settings are then read-only.</summary>
+    public Func<bool> IsHeld { get; init; } = () => false;
+
     public bool HasFlags => clusterFlags is not null || volumeFlags is not null;
 
     /// <summary>The locations of both kinds of backups. Empty if the Secret is invalid.</summary>
@@ -34,8 +37,9 @@ internal sealed class BackupConfiguration(
     /// <exception cref="InputException">The Secret was edited, and is invalid.</exception>
     public BackupSettings? ClusterOf(BackupSetup setup)
     {
-        if (setup.IsEnabled) return setup.ToSettings().Cluster with { VolumeKeys = volumeFlags?.Keys ?? [] };
-        return clusterFlags is null ? null : clusterFlags with { VolumeKeys = volumeFlags?.Keys ?? [] };
+        var settings = setup.IsEnabled ? setup.ToSettings().Cluster : clusterFlags;
+        if (settings is null) return null;
+        return settings with { VolumeKeys = volumeFlags?.Keys ?? [], Location = Guard(settings.Location) };
     }
 
     /// <summary>Returns null if volumes cannot be backed up. Keys from either source decrypt.</summary>
@@ -45,6 +49,8 @@ internal sealed class BackupConfiguration(
         var settings = setup.IsEnabled ? setup.ToSettings().Volumes : volumeFlags;
         if (settings is null) return null;
         var others = setup.IsEnabled ? volumeFlags?.Keys ?? [] : setup.ReadVolumeKeys();
-        return settings with { Keys = [.. settings.Keys, .. others] };
+        return settings with { Keys = [.. settings.Keys, .. others], Location = Guard(settings.Location) };
     }
+
+    private BackupLocation Guard(BackupLocation location) => location with { IsReadOnly = IsHeld() };
 }

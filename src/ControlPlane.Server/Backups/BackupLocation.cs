@@ -3,7 +3,7 @@ using ControlPlane.Platform;
 namespace ControlPlane.Server.Backups;
 
 /// <summary>A directory or an S3 prefix, with what is needed to open it.</summary>
-internal sealed class BackupLocation
+internal sealed record BackupLocation
 {
     private readonly string _text;
     private readonly S3Location? _s3;
@@ -19,10 +19,17 @@ internal sealed class BackupLocation
 
     public bool IsS3 => _s3 is not null;
 
+    /// <summary>Whether what it opens rejects every write and deletion.</summary>
+    public bool IsReadOnly { get; init; }
+
     /// <param name="directory">Relative to the location, without a final slash.</param>
-    public IBackupStorage Open(string directory = "") => _s3 is null
-        ? new DirectoryStorage(Path.Join(_text, directory))
-        : new S3Storage(_s3 with { Prefix = directory == "" ? _s3.Prefix : $"{_s3.Prefix}{directory}/" });
+    public IBackupStorage Open(string directory = "")
+    {
+        IBackupStorage storage = _s3 is null
+            ? new DirectoryStorage(Path.Join(_text, directory))
+            : new S3Storage(_s3 with { Prefix = directory == "" ? _s3.Prefix : $"{_s3.Prefix}{directory}/" });
+        return IsReadOnly ? new ReadOnlyStorage(storage) : storage;
+    }
 
     /// <summary>Omits the credentials.</summary>
     public override string ToString() => _text;

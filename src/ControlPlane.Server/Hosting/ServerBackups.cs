@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
@@ -23,7 +24,10 @@ internal sealed class ServerBackups
         _api = api;
         _opened = opened;
         _owners = new(() => opened.Id);
-        Configuration = new(settings.Backups, settings.VolumeBackups, () => api.FindLocally(BackupSetup.Key));
+        Configuration = new(settings.Backups, settings.VolumeBackups, () => api.FindLocally(BackupSetup.Key))
+        {
+            IsHeld = () => ClusterHold.IsIn(api.FindLocally(ClusterHold.Key)),
+        };
         Directories = new(
             api.FindLocally, _owners, path => Inodes.AreShared(path, settings.DataDirectory), TimeProvider.System);
         Histories = new(Configuration, _owners, Directories, api.Client, log);
@@ -38,14 +42,19 @@ internal sealed class ServerBackups
     /// <summary>Returns the factories of the leader's controllers. Call it once.</summary>
     public IEnumerable<Func<ControllerContext, IController>> ControllersOf(PkiDirectory identity, ILogger log)
     {
+        yield return context => new HoldController(context);
         var metrics = new VolumeBackupMetrics(_api.Metrics);
         yield return context => new VolumeCopyController(context, _api, Configuration, _owners, Directories, metrics);
         if (_opened.Member is not { } member) yield break;
         var sources = new BackupSources(
             member.WriteSnapshotAsync, identity.ReadFiles, _api.Images!.FetchAllAsync, _api.Images!.TryRepairAsync);
-        yield return context => new BackupScheduler(
-            Configuration, sources, _owners, Directories, context.Client, TimeProvider.System, log);
+        yield return UnlessHeld(context => new BackupScheduler(
+            Configuration, sources, _owners, Directories, context.Client, TimeProvider.System, log));
     }
+
+    /// <summary>Delays a controller that has effects outside the cluster.</summary>
+    public Func<ControllerContext, IController> UnlessHeld(Func<ControllerContext, IController> create) =>
+        context => new HeldController(create(context), Configuration.IsHeld, context.Time);
 
     public void Start(TaskSupervisor tasks) => tasks.Every(
         "backup-directory", ObserveInterval, stop => Directories.ObserveAsync(Configuration.Locations, stop));

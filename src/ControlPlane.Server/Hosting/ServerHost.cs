@@ -61,11 +61,12 @@ internal sealed class ServerHost : IAsyncDisposable
             UsageHalfLife = settings.Get(ServerFlags.UsageHalfLife),
             VersionFloor = () => opened.Member?.VersionFloor ?? VersionLevel.Current,
         };
-        List<Func<ControllerContext, IController>> others = [NewScheduler, NewPluginHost];
+        List<Func<ControllerContext, IController>> others = [NewScheduler, _backups.UnlessHeld(NewPluginHost)];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);
         var surveys = new SurveyMonitor(stop => OwnSurvey.ReadAsync(Url, identity, stop), TimeProvider.System);
         _access = new ServerAccess(api, opened.Store, identity, surveys);
-        others.Add(context => new NotificationController(context, _access, surveys, () => api.Kinds));
+        others.Add(_backups.UnlessHeld(
+            context => new NotificationController(context, _access, surveys, () => api.Kinds)));
         others.AddRange(_backups.ControllersOf(identity, log));
         others.Add(context => new DatabaseController(context, new DatabaseHooks(api).ExecAsync, () => opened.Id));
         var caches = new SharedCaches(api.Client, TimeProvider.System, log.For("controllers"));

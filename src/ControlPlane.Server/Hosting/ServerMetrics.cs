@@ -53,6 +53,8 @@ internal static class ServerMetrics
             "cause", () => directories.Faults.Select(fault => ($"{fault}".ToLowerInvariant(), 1.0)));
         page.Add("controlplane_backup_directory_checksum", "A checksum of that directory's marker.",
             () => directories.Checksum);
+        page.Add("controlplane_cluster_held", "1 while the cluster is held after a restore.",
+            () => backups.IsHeld() ? 1 : 0);
 
         JsonObject? Backup() => api.FindLocally(BackupScheduler.StatusKey).Object("data");
     }

@@ -74,14 +74,15 @@ internal sealed class VolumeCopyController : IController
             await using var timer = _context.Time.CreateTimer(_ => Wake(), null, TimeSpan.Zero, Interval);
             tasks.Every("volume-schedules", Interval, async _ =>
             {
-                var states = await _claims.CheckAsync(tasks, await UpdateDirectoriesAsync(tasks.Stopping));
+                var states = _backups.IsHeld() ? []
+                    : await _claims.CheckAsync(tasks, await UpdateDirectoriesAsync(tasks.Stopping));
                 _metrics.Stranded = _claims.FindStranded();
                 _metrics.UnlockedDatabases = _claims.FindUnlockedDatabases();
                 _metrics.Claims = states;
             });
             tasks.Every("wal-archive", WalArchiver.Interval, () =>
             {
-                var settings = _backups.VolumesOf(_backups.Setup);
+                var settings = _backups.IsHeld() ? null : _backups.VolumesOf(_backups.Setup);
                 var changedAt = settings is null ? null : _directories.ChangedAt(settings.Location);
                 _metrics.FailingArchives = _archiver.Start(tasks, settings, changedAt);
             });
@@ -180,6 +181,7 @@ internal sealed class VolumeCopyController : IController
         // Async, so that missing settings fail the operation like any other error.
         async Task<JsonObject> CopyAsync() => await (VolumeOperation.RecordOf(item) switch
         {
+            VolumeBackup when _backups.IsHeld() => throw new VolumeCopyException(ClusterHold.Message),
             VolumeBackup => (await WriterAsync()).RunAsync(_backupSlots),
             VolumeRestore restore => RestoreAsync(restore.Spec),
             VolumeMove move => new VolumeCopier(operation, agents, fenced).MoveAsync(move.Spec),

@@ -80,6 +80,7 @@ internal sealed class RestoreSteps(SetupState host, Terminal terminal)
         var target = new RestoreTarget(SetupState.ServerDirectory, host.Name, members, $"{Guid.NewGuid()}", false)
         {
             HoldsSchedules = request.HoldsSchedules,
+            HoldsCluster = request.HoldsCluster,
             IsStartedByCaller = true,
         };
         return new BackupRestore(target, SetupState.ApiPort, terminal);

@@ -5,6 +5,7 @@ using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Policies;
@@ -16,6 +17,13 @@ internal sealed class PolicyCompiler(PolicyInputs inputs, NodeBudgets budgets)
     private const int ElementsPerRule = 8;
 
     private readonly ILookup<string?, Pod> _pods = inputs.Pods.ToLookup(pod => pod.Metadata.Namespace);
+
+    private readonly HashSet<string?> _heldNamespaces =
+    [
+        .. from policy in inputs.Policies
+           where policy.Metadata.Name == ClusterHold.PolicyName
+           select policy.Metadata.Namespace,
+    ];
 
     /// <summary>The policies that exceed the budget. They still isolate their pods, but allow less.</summary>
     public List<NetworkWarning<NetworkPolicyView>> Oversized { get; } = [];
@@ -61,6 +69,9 @@ internal sealed class PolicyCompiler(PolicyInputs inputs, NodeBudgets budgets)
         foreach (var isEgress in (policy.PolicyTypes ?? ["Ingress"]).Select(type => type == "Egress"))
         {
             parts.Add(new(isEgress, AddressesOf(selected), []));
+            var isOverridden = _heldNamespaces.Contains(view.Metadata.Namespace)
+                && view.Metadata.Name != ClusterHold.PolicyName;
+            if (isEgress && isOverridden) continue;
             foreach (var rule in (isEgress ? policy.Egress : policy.Ingress) ?? [])
             {
                 if (cost > NodeBudgets.PolicyRulesPerNamespaceMax) break;

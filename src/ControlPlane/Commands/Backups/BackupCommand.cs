@@ -16,6 +16,7 @@ internal static class BackupCommand
             Keygen(terminal), BackupSetupCommands.Setup(terminal), BackupSetupCommands.Now(terminal),
             BackupSetupCommands.Disable(terminal), List(terminal), Restore(terminal),
             HistoryCommands.Histories(terminal), HistoryCommands.Grant(terminal), RecoverCommand.Create(terminal),
+            ResumeCommand.Create(terminal),
         };
 
     private static CommandWithExamples Keygen(Terminal terminal)

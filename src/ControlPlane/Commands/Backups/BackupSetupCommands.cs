@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Client;
@@ -187,6 +188,8 @@ internal static class BackupSetupCommands
 
     private static async Task WaitForBackupAsync(IResourceClient client, Terminal terminal, CancellationToken stop)
     {
+        var hold = await client.FindAsync(ClusterHold.Key, stop);
+        if (ClusterHold.IsIn(hold?.ToDocument())) throw new UserException($"no backup starts: {ClusterHold.Message}");
         string? warning = null;
         var waiting = Poll.UntilAsync(ReadOutcomeAsync, name => name is not null, PollInterval,
             Timeout.InfiniteTimeSpan, TimeProvider.System, stop);

@@ -13,6 +13,9 @@ internal sealed record RestoreTarget(
 
     public bool HoldsSchedules { get; init; }
 
+    /// <summary>Includes <see cref="HoldsSchedules"/>.</summary>
+    public bool HoldsCluster { get; init; }
+
     /// <summary>Whether to omit the advice on how to start the server.</summary>
     public bool IsStartedByCaller { get; init; }
 }
@@ -55,10 +58,15 @@ internal sealed class RestoreOptions
         Description = "Start no CronJob, Workflow or step until you release them; must be the same on each server",
     };
 
+    private readonly Option<bool> _holdCluster = new("--hold")
+    {
+        Description = "Run only databases, and write no backups, until `backup resume`; the same on each server",
+    };
+
     public static RestoreOptions AddTo(Command command)
     {
         var all = new RestoreOptions();
-        Option[] options = [all._data, all._name, all._cluster, all._token, all._hold, all._dryRun];
+        Option[] options = [all._data, all._name, all._cluster, all._token, all._hold, all._holdCluster, all._dryRun];
         foreach (var option in options) command.Add(option);
         return all;
     }
@@ -73,6 +81,7 @@ internal sealed class RestoreOptions
                 PeerAddress.ParseList(parsed.GetValue(_cluster)!), parsed.GetValue(_token)!, parsed.GetValue(_dryRun))
             {
                 HoldsSchedules = parsed.GetValue(_hold),
+                HoldsCluster = parsed.GetValue(_holdCluster),
             };
             if (target.Members.All(member => member.Name != target.Name))
             {

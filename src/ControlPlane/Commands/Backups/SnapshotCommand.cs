@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Cli;
 using ControlPlane.Platform;
@@ -101,7 +102,7 @@ internal static class SnapshotCommand
         // A backup is restored without the old servers' addresses, to which agents and pods would keep connecting.
         // `snapshot restore` keeps every object, and derives the same cluster ID as the releases.
         var servers = restoreFiles is null ? null : ObjectKeys.Of(Endpoints.Resource, "default", "kubernetes");
-        (byte[], byte[])? hold = target.HoldsSchedules ? HoldRecord() : null;
+        (byte[], byte[])? hold = target.HoldsSchedules || target.HoldsCluster ? HoldRecord(target) : null;
         var plan = Read(file, path => RestorePlan.Of(path, target.Name, target.Members, target.Token, servers, hold));
         Print(plan.Source, terminal);
         terminal.Out.WriteLine();
@@ -109,8 +110,7 @@ internal static class SnapshotCommand
             + string.Join(", ", target.Members.Select(member => $"{member.Name}={member.Address}")));
         terminal.Out.WriteLine(
             $"resumes at revision {Format(plan.Revision)}, which forces clients of the old cluster to relist");
-        terminal.Out.WriteLine(target.HoldsSchedules ? ScheduleHold.Message
-            : "repeats the scheduled runs and steps since the snapshot, unless you pass --hold-schedules");
+        PrintHold(target, terminal);
         if (restoreFiles is null && plan.Source.EncryptionKeyId is { } key)
         {
             terminal.Out.WriteLine($"needs key {key} in pki/encryption.keys or --encryption-key-file to start");
@@ -129,8 +129,21 @@ internal static class SnapshotCommand
             + $"--data {target.Data} …` once every listed server has been restored");
     }
 
+    private static void PrintHold(RestoreTarget target, Terminal terminal)
+    {
+        if (target.HoldsCluster)
+        {
+            terminal.Out.WriteLine(ClusterHold.Message);
+            return;
+        }
+
+        terminal.Out.WriteLine(target.HoldsSchedules ? ScheduleHold.Message
+            : "repeats the scheduled runs and steps since the snapshot, unless you pass --hold-schedules");
+        terminal.Out.WriteLine("starts all workloads and backups with their real keys; for a rehearsal, pass --hold");
+    }
+
     // Every server must write the same bytes, so the UID and the time are constant.
-    private static (byte[] Key, byte[] Value) HoldRecord()
+    private static (byte[] Key, byte[] Value) HoldRecord(RestoreTarget target)
     {
         var key = ScheduleHold.Key;
         var document = new JsonObject
@@ -145,6 +158,7 @@ internal static class SnapshotCommand
                 ["creationTimestamp"] = Timestamps.Format(DateTimeOffset.UnixEpoch),
             },
         };
+        if (target.HoldsCluster) document["data"] = new JsonObject { [ClusterHold.ScopeKey] = ClusterHold.Scope };
         return (ObjectKeys.Of(key.Resource, key.Namespace, key.Name), StoredForm.Encode(document));
     }
 

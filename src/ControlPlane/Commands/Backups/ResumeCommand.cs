@@ -1,0 +1,67 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Cli;
+using ControlPlane.Cli.Follow;
+using ControlPlane.Client;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Commands.Backups;
+
+/// <summary><c>controlplane backup resume</c>: ends a <see cref="ClusterHold"/>.</summary>
+internal static class ResumeCommand
+{
+    public static Command Create(Terminal terminal)
+    {
+        var force = new Option<bool>("--force") { Description = "Even if the original has written since the restore" };
+        var holdSchedules = new Option<bool>("--hold-schedules") { Description = "Keep CronJobs and Workflows held" };
+        var command = new CommandWithExamples(
+            "resume", "Let a cluster that was restored with --hold take the place of its original.", """
+            controlplane backup resume
+            """) { force, holdSchedules };
+        var options = ClusterOptions.AddTo(command, hasNamespace: false);
+        command.SetAction(async (parsed, stop) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var hold = (await cluster.Client.FindAsync(ClusterHold.Key, stop))?.ToDocument();
+            if (hold is null)
+            {
+                terminal.Out.WriteLine("the cluster is not held");
+                return ExitCode.Success;
+            }
+
+            if (ClusterHold.IsIn(hold))
+            {
+                if (!parsed.GetValue(force)) await RequireSilentOriginalAsync(cluster, hold, stop);
+                var patch = new JsonObject { ["data"] = new JsonObject { [ClusterHold.ScopeKey] = null } };
+                await cluster.Client.MergePatchAsync(ClusterHold.Key, patch, stop);
+            }
+
+            if (!parsed.GetValue(holdSchedules)) await cluster.Client.DeleteIfExistsAsync(ClusterHold.Key, stop);
+            terminal.Out.WriteLine(parsed.GetValue(holdSchedules) ? $"Resumed, but {ScheduleHold.Message}" : "Resumed");
+            if (hold.TextOrNull("data", ClusterSettings.FloatingAddressKey) is { } address)
+            {
+                terminal.Out.WriteLine($"To claim its address, run: controlplane setup --floating-address {address}");
+            }
+
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
+    private static async Task RequireSilentOriginalAsync(Cluster cluster, JsonObject hold, CancellationToken stop)
+    {
+        if (!hold.TryGetTime(out var since, "data", ClusterHold.SinceKey))
+        {
+            throw new UserException("the leader has not yet stopped the pods of the backup; try again");
+        }
+
+        var last = (await BackupHistories.ListAsync(cluster, null, stop)).LastWriteOfOriginal;
+        if (last is null || last <= since) return;
+        throw new UserException($"the original cluster still runs: it wrote to the backup storage at {last:u}, after "
+            + $"this one started at {since:u}. If it is off by now, add --force; this cluster lacks its later changes");
+    }
+}

@@ -1,0 +1,129 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client;
+using ControlPlane.Databases.Objects;
+using ControlPlane.Harness;
+using ControlPlane.Server.Backups;
+using ControlPlane.Tests.ApiServer.Writes;
+using ControlPlane.Tests.InMemory;
+
+namespace ControlPlane.Tests.Backups;
+
+public sealed class HoldTests
+{
+    private const string Hold = "metadata: {name: controlplane-schedule-hold, namespace: kube-system}, "
+        + "data: {scope: cluster}";
+
+    private readonly TestApi _api = new() { VersionFloor = 7 };
+
+    public HoldTests()
+    {
+        Create(Namespace.Resource, "metadata: {name: kube-system}");
+        Create(ConfigMap.Resource, "metadata: {name: controlplane-features, namespace: kube-system}, "
+            + $"data: {{{ClusterFeature.NetworkPolicy.Name}: 'true', floating-address: 10.0.0.9}}");
+        Create(Endpoints.Resource, "metadata: {name: kubernetes, namespace: default}, "
+            + "subsets: [{addresses: [{ip: 10.0.0.1}], ports: [{port: 6443}]}]");
+    }
+
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    private string Ungated => string.Join(' ',
+        _api.All<Pod>().Where(pod => pod.Spec.SchedulingGates.IsEmpty).Select(pod => pod.Metadata.Name).Order());
+
+    [Fact]
+    public async Task A_held_cluster_starts_only_the_pods_that_a_database_owns_until_it_is_resumed()
+    {
+        CreatePod("worker", spec: ", nodeName: lost");
+        Restore();
+        Assert.False(await StepAsync());
+        Assert.Empty(_api.All<Pod>());
+        Assert.Null((await _api.GetSettingsAsync(Stop)).FloatingAddress);
+
+        var server = Create(
+            DatabaseServer.Resource, "metadata: {name: a-postgres}, spec: {engine: postgres, version: 17}");
+        CreatePod("a-postgres-0", CreateSet("a-postgres", server));
+        CreatePod("a-postgres-b-0", CreateSet("a-postgres-b", server),
+            ", volumes: [{name: v, nfs: {server: s, path: /}}]");
+        CreatePod("a-postgres-c-0", CreateSet("a-postgres-c", owner: null));
+        CreatePod("worker", server);
+        Assert.False(await StepAsync());
+        Assert.Equal("a-postgres-0", Ungated);
+        var egress = Assert.Single(_api.All<NetworkPolicyView>()).Spec.Egress!;
+        Assert.Equal([null, "10.0.0.1/32"], egress.Select(rule => Assert.Single(rule.To!).IpBlock?.Cidr));
+
+        _api.Patch(ClusterHold.Key, TestPipeline.Parse("data: {scope: null}"));
+        Assert.True(await StepAsync());
+        Assert.Equal("a-postgres-0 a-postgres-b-0 a-postgres-c-0 worker", Ungated);
+        Assert.Empty(_api.All<NetworkPolicyView>());
+    }
+
+    [Fact]
+    public async Task No_request_creates_a_hold_or_gets_around_one()
+    {
+        Rejects("only a restore", () => Create(ConfigMap.Resource, Hold));
+        Restore();
+        Rejects("backup resume", () => _api.Delete(ClusterHold.Key));
+        Rejects("cannot name its node", () => CreatePod("pinned", spec: ", nodeName: a"));
+        Rejects("floating",
+            () => _api.Patch(ClusterFeature.Key, TestPipeline.Parse("data: {floating-address: 10.0.0.8}")));
+
+        Create(MemberObjects.Roles, "metadata: {name: r}, rules: [{apiGroups: ['*'], verbs: ['*'], resources: ['*']}]");
+        Create(MemberObjects.RoleBindings,
+            "metadata: {name: r}, roleRef: {kind: Role, name: r}, subjects: [{kind: User, name: joe}]");
+        var lift = TestPipeline.Parse("spec: {schedulingGates: null}");
+        var error = await Assert.ThrowsAsync<ApiException>(
+            () => _api.For(new("joe", [])).MergePatchAsync(CreatePod("gated").Key, lift, Stop));
+        Assert.Contains("only the server", error.Message);
+
+        static void Rejects(string reason, Func<object> write) =>
+            Assert.Contains(reason, Assert.Throws<ApiException>(write).Message);
+    }
+
+    [Fact]
+    public async Task The_storage_of_a_held_cluster_rejects_writes_and_deletions()
+    {
+        using var scratch = new Scratch();
+        File.WriteAllText(scratch["a"], "original");
+        var flags = new VolumeBackupSettings(new BackupLocation(scratch.DirectoryPath), [], Retention.OfVolumes);
+        var configuration = new BackupConfiguration(null, flags, () => null) { IsHeld = () => true };
+        using var storage = Assert.Single(configuration.Locations).Open();
+        await Assert.ThrowsAsync<IOException>(() => storage.WriteAsync("a", Stream.Null, Stop));
+        await Assert.ThrowsAsync<IOException>(() => storage.DeleteAsync("a", Stop));
+        Assert.Equal([("a", 8L)], await storage.ListAsync(Stop));
+    }
+
+    private void Restore()
+    {
+        var record = TestPipeline.Parse($"apiVersion: v1, kind: ConfigMap, {Hold}");
+        record.Metadata()["uid"] = "restored";
+        _api.PutUnchecked(ClusterHold.Key, record);
+    }
+
+    private Task<bool> StepAsync() =>
+        new HoldSteps(_api, TimeProvider.System, Stop) { OnError = (_, error) => throw error }.StepAsync();
+
+    private ResourceObject CreateSet(string name, ResourceObject? owner) => Create(StatefulSet.Resource,
+        $"metadata: {{name: {name}{OwnedBy(owner)}}}, spec: {{selector: {{matchLabels: {{a: b}}}}, "
+        + "template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}");
+
+    private ResourceObject CreatePod(string name, ResourceObject? owner = null, string spec = "") => Create(
+        Pod.Resource,
+        $"metadata: {{name: {name}, labels: {{controlplane.dev/database: postgres}}{OwnedBy(owner)}}}, "
+        + $"spec: {{containers: [{{name: c, image: i}}]{spec}}}");
+
+    private static string OwnedBy(ResourceObject? owner) => owner is null ? ""
+        : $", ownerReferences: [{{apiVersion: {owner.Resource.Kind.ApiVersion}, kind: {owner.Resource.Kind.Kind}, "
+            + $"name: {owner.Name}, uid: {owner.Uid}}}]";
+
+    private ResourceObject Create(ResourceDescriptor resource, string members) =>
+        _api.Create(resource, TestPipeline.Parse(members));
+}
