@@ -11,7 +11,11 @@ internal sealed record RestorePoint(StoredHistory History, BackupName Backup, Wa
 /// <summary>The claim that has the name of a restore's source now.</summary>
 /// <param name="Volume">See <see cref="WalChain.To"/>.</param>
 internal sealed record LiveClaim(
-    string Uid, DateTimeOffset CreatedAt, (string Chain, DateTimeOffset? CreatedAt)? Volume);
+    string Uid, DateTimeOffset CreatedAt, (string Chain, DateTimeOffset? CreatedAt)? Volume)
+{
+    /// <summary>When a restore gave it the data of another claim, or null.</summary>
+    public DateTimeOffset? RestoredAt { get; init; }
+}
 
 /// <summary>Finds a <see cref="RecoveryTarget"/> among histories, and rejects one that is ambiguous. Pure.</summary>
 /// <param name="related">What the reader may restore of the target's claim, and of its other major versions.</param>
@@ -48,13 +52,13 @@ internal sealed class HistoryChoice(List<StoredHistory> related, LiveClaim? live
 
         if (history.LastChain is null)
         {
-            warnings.Add($"the last backup is of {history.Last:u}; any later change is missing");
+            warnings.Add($"the last backup is of {history.Last:u}; any later change is missing (history {history.Id})");
             return new(history, history.Backups[^1], null, warnings);
         }
 
         var isLive = target.History is null || history.Origins.Contains(live?.Uid);
         var chain = WalChain.To(null, history.Wal, isLive ? live?.Volume : null);
-        warnings.Add($"the archive ends at {chain.End:u}; any later commit is missing");
+        warnings.Add($"the archive ends at {chain.End:u}; any later commit is missing (history {history.Id})");
         return new(history, history.BaseOf(chain), chain, warnings);
     }
 
@@ -64,8 +68,9 @@ internal sealed class HistoryChoice(List<StoredHistory> related, LiveClaim? live
     {
         var all = related.Where(one => one.Claim == claim && one.OtherOwner is null).OrderBy(one => one.Last).ToList();
         if (all is not [.., var newest]) return null;
-        var isLive = newest.Origins.Contains(live?.Uid) && live!.CreatedAt < newest.First;
-        if (now - (isLive ? live!.CreatedAt : newest.First) > AmbiguousPeriod)
+        var own = newest.Origins.Contains(live?.Uid) ? live : null;
+        var startedAt = own?.CreatedAt < newest.First ? own.CreatedAt : newest.First;
+        if (now - startedAt > AmbiguousPeriod || own?.RestoredAt < newest.Backups[^1].Time)
         {
             return all is [.., var earlier, _] ? $"an earlier claim with this name has {Describe(earlier)}" : null;
         }

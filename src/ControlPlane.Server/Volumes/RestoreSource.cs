@@ -1,4 +1,5 @@
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -108,8 +109,12 @@ internal sealed class RestoreSource(VolumeOperation operation, VolumeBackupSetti
         var volume = claim.Spec.VolumeName is [_, ..] bound
             ? await _client.FindAsync<PersistentVolume>(null, bound, _stop) : null;
         var pod = (await operation.Objects.DatabasePodsOfAsync(claim)).FirstOrDefault().Pod;
+        var restored = claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.RestoredAt);
         return new(claim.Metadata.Uid, claim.Metadata.CreationTimestamp,
-            volume is null ? null : (DatabaseVolumes.ChainOf(volume, pod), volume.Metadata.CreationTimestamp));
+            volume is null ? null : (DatabaseVolumes.ChainOf(volume, pod), volume.Metadata.CreationTimestamp))
+        {
+            RestoredAt = Timestamps.TryParse(restored, out var time) ? time : null,
+        };
     }
 
     private ClaimBackups BackupsBeside(string file) => new(settings, owner, $"{Path.GetDirectoryName(file)}/", _stop);

@@ -154,7 +154,16 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         if (!isLost) await _switch.KeepSourceAsync(copy, _undo);
         await _switch.CommitAsync(claim, source, copy);
         await CleanUpAsync();
+        var isOfOther = _file is not null && ClaimBackups.OriginOf(_file) != claim.Metadata.Uid;
+        if (isOfOther) await client.MergePatchAsync(claim.ToKey(), MarkAsRestored([]), _stop);
         return ResultOf(copy);
+    }
+
+    private JsonObject MarkAsRestored(JsonObject claim)
+    {
+        var now = Timestamps.FormatMicro(operation.Time.GetUtcNow());
+        claim.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.RestoredAt] = now;
+        return claim;
     }
 
     // The client looks for the previous claim as soon as the restore has ended. The controller repeats a failed step.
@@ -200,7 +209,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         var storageClass = (await client.ListAsync<StorageClass>(ListQuery.All, _stop))
             .Find(one => one.Metadata.Name == claim.Spec.StorageClassName);
         await _switch.OfferAsync(copy, claimUid: null, storageClass?.ReclaimPolicy ?? "Delete");
-        await client.CreateAsync<PersistentVolumeClaim>(operation.Namespace, document, _stop);
+        await client.CreateAsync<PersistentVolumeClaim>(operation.Namespace, MarkAsRestored(document), _stop);
         return ResultOf(copy);
     }
 

@@ -17,11 +17,8 @@ public sealed class BackupDirectoriesTests : IDisposable
     private readonly TestApi _api = new();
     private readonly BackupOwnerRecord _owners = new(() => "store");
 
-    public BackupDirectoriesTests()
-    {
-        if (_api.Find<Namespace>(null, "kube-system") is not null) return;
+    public BackupDirectoriesTests() =>
         _api.Create(Namespace.Resource, TestPipeline.Parse("metadata: {name: kube-system}"));
-    }
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 

@@ -52,6 +52,23 @@ public sealed class HistoryTests : IDisposable
     }
 
     [Fact]
+    public async Task A_successor_is_not_ambiguous_once_it_has_a_backup_of_restored_data()
+    {
+        Store(Old, hour: 0, "first", chain: "a");
+        var successor = Store(Old, hour: 4, "recreated", chain: "b");
+        var histories = await HistoriesAsync();
+        Assert.Throws<VolumeCopyException>(() => Choose(restoredHour: 5));
+        Assert.EndsWith(Choose(restoredHour: 3).Backup.Text, successor);
+
+        RestorePoint Choose(int restoredHour)
+        {
+            var restoredAt = Start.AddHours(restoredHour);
+            var live = new LiveClaim("recreated", Start.AddHours(2), null) { RestoredAt = restoredAt };
+            return new HistoryChoice(histories, live, _time.GetUtcNow()).Choose(new(Old, null));
+        }
+    }
+
+    [Fact]
     public async Task Latest_rejects_a_version_that_has_no_longer_the_latest_data()
     {
         Store(Old, hour: 0, "old", chain: "a");
@@ -80,7 +97,7 @@ public sealed class HistoryTests : IDisposable
         Assert.Contains("has no history", await ErrorOfAsync($"{Old}.at-latest.{id}"));
         Assert.Single(await HistoriesAsync());
 
-        if (_api.Find<Namespace>(null, "kube-system") is null) Create("kube-system");
+        _api.Create(Namespace.Resource, TestPipeline.Parse("metadata: {name: kube-system}"));
         var grants = TestPipeline.Parse("metadata: {name: controlplane-backup-grants, namespace: kube-system}");
         grants["data"] = new JsonObject { ["another-uid"] = Deleted };
         _api.Create(ConfigMap.Resource, grants);
@@ -92,8 +109,6 @@ public sealed class HistoryTests : IDisposable
         Assert.Equal(2, (await HistoriesAsync()).Count);
         Assert.Equal(lost, await FindAsync($"{Old}.at-latest.{id}"));
         Assert.Contains("was recreated", await ErrorOfAsync($"{Old}.at-latest"));
-
-        void Create(string name) => _api.Create(Namespace.Resource, TestPipeline.Parse($"metadata: {{name: {name}}}"));
     }
 
     [Fact]

@@ -105,7 +105,7 @@ public sealed class HoldTests
     {
         var record = TestPipeline.Parse($"apiVersion: v1, kind: ConfigMap, {Hold}");
         record.Metadata()["uid"] = "restored";
-        _api.PutUnchecked(ClusterHold.Key, record);
+        _api.PutOffline(ClusterHold.Key, record);
     }
 
     private Task<bool> StepAsync() =>

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
@@ -17,6 +18,7 @@ using ControlPlane.ApiServer.Writes;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Store;
+using ControlPlane.Store.Commands;
 using ControlPlane.Store.Watches;
 using Microsoft.Extensions.Logging.Abstractions;
 using Record = ControlPlane.Store.Record;
@@ -145,6 +147,14 @@ internal sealed class TestApi : FaultInjectingClient
         }
 
         return ResultOf(_api.PatchAsync(key, subresource, PatchKind.Merge, Bytes(patch), WriteQuery.Default, default));
+    }
+
+    /// <summary>Stores an object without admission, as a restore does.</summary>
+    public void PutOffline(ResourceKey key, JsonObject document)
+    {
+        var put = new Operation.Put(
+            ObjectKeys.Of(key.Resource, key.Namespace, key.Name), StoredForm.Encode(document), LeaseId.None);
+        ResultOf(_store.ProposeAsync(new Transaction([], [put], []), default));
     }
 
     public ResourceObject Delete(ResourceKey key, DeleteQuery? query = null) =>

@@ -26,6 +26,9 @@ public static class LocalVolumeAnnotations
     /// </summary>
     internal const string SupersededBy = "controlplane.dev/superseded-by";
 
+    /// <summary>On a claim: when a restore last gave it the data of another claim, such as its predecessor.</summary>
+    internal const string RestoredAt = "controlplane.dev/restored-at";
+
     /// <summary>On a claim whose backups lack their mount. Its data outlasts its deletion (ADR 245).</summary>
     internal const string BackupUnsafe = "controlplane.dev/backup-unsafe";
 

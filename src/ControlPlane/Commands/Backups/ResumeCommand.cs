@@ -35,7 +35,7 @@ internal static class ResumeCommand
 
             if (ClusterHold.IsIn(hold))
             {
-                if (!parsed.GetValue(force)) await RequireSilentOriginalAsync(cluster, hold, stop);
+                if (!parsed.GetValue(force)) await RequireSilentOriginalAsync(cluster, hold, terminal, stop);
                 var patch = new JsonObject { ["data"] = new JsonObject { [ClusterHold.ScopeKey] = null } };
                 await cluster.Client.MergePatchAsync(ClusterHold.Key, patch, stop);
             }
@@ -52,7 +52,8 @@ internal static class ResumeCommand
         return command;
     }
 
-    private static async Task RequireSilentOriginalAsync(Cluster cluster, JsonObject hold, CancellationToken stop)
+    private static async Task RequireSilentOriginalAsync(
+        Cluster cluster, JsonObject hold, Terminal terminal, CancellationToken stop)
     {
         if (!hold.TryGetTime(out var since, "data", ClusterHold.SinceKey))
         {
@@ -60,7 +61,13 @@ internal static class ResumeCommand
         }
 
         var last = (await BackupHistories.ListAsync(cluster, null, stop)).LastWriteOfOriginal;
-        if (last is null || last <= since) return;
+        if (last is null || last <= since)
+        {
+            terminal.Error.WriteLine($"The original has written no backup since {since:u}. An idle one looks the same, "
+                + "so make sure that it is off.");
+            return;
+        }
+
         throw new UserException($"the original cluster still runs: it wrote to the backup storage at {last:u}, after "
             + $"this one started at {since:u}. If it is off by now, add --force; this cluster lacks its later changes");
     }
