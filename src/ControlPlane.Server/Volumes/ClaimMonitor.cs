@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
@@ -55,6 +56,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
             var stored = _volumes.Cache.Get(null, volume)?.As<PersistentVolume>();
             var node = stored?.LocalNode;
             if (node is not null) Advise(item, node, backups);
+            if (node is not null) await UnmarkIfServedAsync(item, stored!, tasks.Stopping);
             if (node is not null) await GuardAsync(copies, claim, stored!, backups, directory);
             if (claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule) is [_, ..] cron)
             {
@@ -128,6 +130,18 @@ internal sealed class ClaimMonitor(ControllerContext context)
         {
             await copies.UnprotectAsync(claim, volume);
         }
+    }
+
+    // A host that was taken for lost has returned with its disk. The pods of a backup look ready for a while.
+    private async Task UnmarkIfServedAsync(ResourceObject claim, PersistentVolume volume, CancellationToken stop)
+    {
+        if (volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.NodeLost) != true) return;
+        if (_nodes.Cache.Get(null, volume.LocalNode!)?.As<Node>() is not { IsReady: true } node) return;
+        var isSettled = context.Time.GetUtcNow() - node.Metadata.CreationTimestamp > TimeSpan.FromMinutes(2);
+        if (!isSettled || !PodsOf(claim).Any(pod => pod.As<Pod>().IsReady)) return;
+        var patch = new JsonObject();
+        patch.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.NodeLost] = null;
+        await context.Client.MergePatchAsync(volume.ToKey(), patch, stop);
     }
 
     // The claims that an upgrade, or the restore of a later version, has left are not in use.

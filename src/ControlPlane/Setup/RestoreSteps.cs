@@ -55,6 +55,7 @@ internal sealed class RestoreSteps(SetupState host, Terminal terminal)
         {
             var name = node.Metadata.Name;
             if (name != host.Name && node.Metadata.Labels?.ContainsKey(Node.ServerLabel) != true) continue;
+            await RecoverCommand.MarkVolumesAsLostAsync(admin.Client, name, stop);
             await admin.Client.DeleteIfExistsAsync(new ResourceKey(Node.Resource, null, name), stop);
             terminal.Out.WriteLine($"Deleted the lost node {name}; its claims need a restore");
         }

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
@@ -20,6 +21,7 @@ public sealed class RecoveryPlanTests
     [Theory]
     [InlineData("uploads@ready", "uploads", "")]
     [InlineData("uploads@down", "uploads", "")]
+    [InlineData("uploads@reused", "uploads", "uploads.at-latest.0")]
     [InlineData("uploads@fenced", "uploads", "uploads.at-latest.0")]
     [InlineData("uploads@deleted", "uploads:earlier uploads", "uploads.at-latest.1")]
     [InlineData("uploads@deleted", "uploads uploads:later", "may have been empty")]
@@ -38,6 +40,7 @@ public sealed class RecoveryPlanTests
         var server = new DatabaseServer { Metadata = new() { Namespace = "ns", Name = "shop-postgres" } };
         var fence = $"{{key: {Node.OutOfServiceTaint}, effect: NoExecute}}";
         List<Node> nodes = [NodeOf("ready", "True"), NodeOf("down", "Unknown"), NodeOf("fenced", "Unknown", fence)];
+        nodes.Add(NodeOf("reused", "True"));
         var plan = new RecoveryPlan([.. placed.Select(one => ClaimOf(one[0]))],
             [.. placed.Select(one => VolumeOf(one[0], one[1]))], nodes, [server], stored).Find();
         if (expected == "")
@@ -79,6 +82,7 @@ public sealed class RecoveryPlanTests
     {
         var document = VolumeDocument.OfDirectory(ClaimOf(claim), new StorageClass(), node);
         document["metadata"]!["name"] = claim;
+        if (node == "reused") document.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.NodeLost] = "true";
         return document.Deserialize(PersistentVolume.TypeInfo)!;
     }
 }

@@ -154,6 +154,8 @@ public sealed class DatabaseSimulationTests
     {
         rig.Apply(Cases["restore three"].With(rig));
         await rig.SettleAsync();
+        rig.Apply(Three);
+        await rig.SettleAsync();
         rig.Postgres.GiveUpReplacedRows();
     }
 

@@ -55,6 +55,17 @@ internal sealed class RecoverCommand(Cluster cluster, Terminal terminal, Cancell
         return command;
     }
 
+    /// <summary>Keeps a node's volumes recognizable as lost after a new host has taken its name.</summary>
+    public static async Task MarkVolumesAsLostAsync(IResourceClient client, string node, CancellationToken stop)
+    {
+        var patch = new JsonObject();
+        patch.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.NodeLost] = "true";
+        foreach (var volume in await client.ListAsync<PersistentVolume>(ListQuery.All, stop))
+        {
+            if (volume.LocalNode == node) await client.MergePatchAsync(volume.ToKey(), patch, stop);
+        }
+    }
+
     private async Task<List<LostClaim>> PlanAsync()
     {
         var histories = await BackupHistories.ListAsync(cluster, null, stop);

@@ -39,6 +39,13 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
     private readonly Dictionary<string, string?> _nodesByVolume =
         volumes.ToDictionary(volume => volume.Metadata.Name, volume => volume.LocalNode);
 
+    private readonly HashSet<string?> _onReplacedNodes =
+    [
+        .. from volume in volumes
+           where volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.NodeLost) == true
+           select volume.Metadata.Name,
+    ];
+
     public List<LostClaim> Find() =>
     [
         .. from claim in claims
@@ -53,7 +60,10 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
 
     // A node that is only down may return with newer data than any backup has.
     private bool IsLost(PersistentVolumeClaim claim) => NodeOf(claim) is { } name
-        && _nodes.GetValueOrDefault(name) is null or { IsOutOfService: true, IsReady: false };
+        && (IsGone(claim) || _nodes[name] is { IsOutOfService: true, IsReady: false });
+
+    private bool IsGone(PersistentVolumeClaim claim) =>
+        !_nodes.ContainsKey(NodeOf(claim) ?? "") || _onReplacedNodes.Contains(claim.Spec.VolumeName);
 
     private bool IsInUse(PersistentVolumeClaim claim) => !claim.Metadata.IsBeingDeleted
         && FirstOf(claim)?.Metadata.Annotations?.ContainsKey(DatabaseAnnotations.Upgrade) != true
@@ -105,7 +115,7 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
         return step with
         {
             Server = hasServer ? database.Server : null,
-            DiscardsStandbys = standbys.Count > 0 && standbys.TrueForAll(one => !_nodes.ContainsKey(NodeOf(one) ?? "")),
+            DiscardsStandbys = standbys.Count > 0 && standbys.TrueForAll(IsGone),
         };
     }
 
