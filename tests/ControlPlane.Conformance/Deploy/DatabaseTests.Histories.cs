@@ -5,7 +5,7 @@ namespace ControlPlane.Conformance.Deploy;
 
 public sealed partial class DatabaseTests
 {
-    private const string WaitForOrders = $"kubectl wait --for condition=Ready {Orders}";
+    private static string WaitForOrders => $"kubectl wait --for condition=Ready {Orders} {TestTimeout.Flag}";
 
     [SlowFact]
     [Trait("Suite", "Long")]
@@ -51,8 +51,8 @@ public sealed partial class DatabaseTests
 
         Write("../copy.yaml", ServerOf(postgres,
             $", source: {{backupNamespace: staging, backup: {claim}.at-latest.{lost[1].Value}}}"));
-        await RunAsync("controlplane apply -n production -f ../copy.yaml; "
-            + $"{WaitForOrders} -n production {TestTimeout.Flag}", isAdmin: true);
+        await RunAsync($"controlplane apply -n production -f ../copy.yaml; {WaitForOrders} -n production",
+            isAdmin: true);
         await AssertRowsAsync("--kubeconfig ../production.kubeconfig");
 
         async Task AssertRowsAsync(string flags = "") =>
@@ -66,6 +66,6 @@ public sealed partial class DatabaseTests
     private Task<string> ApplyServerAsync(int version)
     {
         Write("../orders.yaml", ServerOf(version));
-        return RunAsync($"controlplane apply -f ../orders.yaml; {WaitForOrders} {TestTimeout.Flag}");
+        return RunAsync($"controlplane apply -f ../orders.yaml; {WaitForOrders}");
     }
 }
