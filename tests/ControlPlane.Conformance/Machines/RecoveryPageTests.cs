@@ -1,3 +1,5 @@
+using ControlPlane.Conformance.Deploy;
+
 namespace ControlPlane.Conformance.Machines;
 
 /// <summary>Causes each fault of the page for a bad day, and runs the page's commands.</summary>
@@ -51,6 +53,44 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         await ReplaceCredentialsAsync();
         await WaitForArchiveAsync();
         await RestoreEverythingAsync();
+    }
+
+    [SlowFact]
+    public async Task A_rehearsal_reads_the_rows_of_a_later_version_changes_no_backup_and_can_take_over()
+    {
+        PatroniImage.AddTo(Hub);
+        await StartAsync(serverCount: 1);
+        await RunAsync($"""
+            controlplane backup now
+            controlplane app db upgrade -a shop postgres 17 --image patroni:17
+            until controlplane backup histories | grep -q 'postgres-17.*any time'; do sleep 1; done
+            {Sql} 'create table later as select 17'
+            """);
+        await WaitForArchiveAsync();
+        await RunAsync($"find {Backups} -type f ! -name '*partial' | xargs sha256sum > sums");
+        Copy("sums", to: 2);
+        Copy("backup.key", to: 2);
+
+        AdminHost = 2;
+        var everything = BlocksOf("Everything is gone", 2);
+        var steps = everything[1].Split('\n');
+        await RunAsync($"hostname host-1\n{everything[0].Replace("/mnt/backups", Backups)}");
+        await RunAsync(steps[0]);
+        Assert.Equal("42\n17\n", await RunAsync($"{Sql} 'table orders' -c 'table later'"));
+        Assert.DoesNotContain("Running", await RunAsync("kubectl get pods -A | grep -v postgres"));
+        Assert.Contains("timeout expired", await Hosts.FailsAsync(2, $"{Admin}kubectl exec shop-postgres-0 -- "
+            + "/usr/lib/postgresql/17/bin/psql 'host=10.0.0.1 port=6443 connect_timeout=2'"));
+        await UntilAsync(2, $"{Admin}controlplane doctor", "is held");
+        await Hosts.FailsAsync(2, $"{Admin}controlplane app db backup -a shop postgres");
+        var owners = await RunAsync($"sha256sum -c --quiet sums; find {Backups} -type f | grep -oE 'Z-[0-9a-f]+'");
+        Assert.Single(owners.Trim().Split('\n').Distinct());
+
+        await Hosts.OkAsync(1, $"{Admin}controlplane backup now");
+        Assert.Contains("still runs", await Hosts.FailsAsync(2, Admin + steps[1]));
+        await Hosts.DestroyAsync(1);
+        await RunAsync($"{steps[1]} --force; controlplane backup now");
+        await AssertDataAsync();
+        await UntilServingAsync("good");
     }
 
     private async Task ReplaceHostAsync()
