@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Http;
@@ -43,12 +44,12 @@ internal sealed class EventStreamEndpoint(LiveContext context)
             try
             {
                 await SendAsync(output, events, ending);
-                return;
+                break;
             }
             catch (OperationCanceledException) when (ending.IsCancellationRequested)
             {
                 // Disconnect, shutdown or a withdrawn permission.
-                return;
+                break;
             }
             catch (ApiException exception) when (exception.Status.Code == StatusCodes.Status410Gone)
             {
@@ -58,10 +59,25 @@ internal sealed class EventStreamEndpoint(LiveContext context)
                 request = request with { ResourceVersion = null, Snapshot = null };
                 events = Follow();
             }
+            catch (ApiException failure)
+            {
+                WriteEnd(output, failure);
+                return;
+            }
         }
+
+        if (http.RequestAborted.IsCancellationRequested) return;
+        WriteEnd(output, guard.Denial ?? ApiErrors.ServiceUnavailable("this server is stopping; watch again"));
 
         IAsyncEnumerable<LiveEvent> Follow() =>
             new LiveWatch(context, guard).Follow(request, http.Caller(), ending.Token);
+    }
+
+    // An event with a name does not reach the onmessage of clients that do not expect it.
+    private static void WriteEnd(PipeWriter output, ApiException cause)
+    {
+        var data = new JsonObject { ["reason"] = cause.Status.Reason, ["message"] = cause.Message };
+        Encoding.UTF8.GetBytes($"event: end\ndata: {data.ToJsonString()}\n\n", output);
     }
 
     private static LiveRequest RequestOf(HttpRequest request)

@@ -15,6 +15,8 @@ internal sealed class LiveHub(LiveContext context) : Hub
 {
     public const string Path = "/hubs/watch";
 
+    private const string Stopped = "ServiceUnavailable: this server is stopping; watch again, on any server";
+
     private Caller Caller => Context.GetHttpContext() is { } http ? http.Caller() : Caller.Anonymous;
 
     public IAsyncEnumerable<LiveEvent> Watch(
@@ -61,11 +63,17 @@ internal sealed class LiveHub(LiveContext context) : Hub
             {
                 events ??= open(guard, ending.Token).GetAsyncEnumerator(ending.Token);
                 var hasNext = await events.MoveNextAsync();
-                return guard.Denial is { } denial ? throw denial : hasNext;
+                if (guard.Denial is { } denial) throw denial;
+                if (!hasNext && context.Stopping.IsCancellationRequested) throw new HubException(Stopped);
+                return hasNext;
             }
             catch (OperationCanceledException) when (guard.Denial is { } denial)
             {
                 throw new HubException($"{denial.Status.Reason}: {denial.Message}", denial);
+            }
+            catch (OperationCanceledException) when (context.Stopping.IsCancellationRequested)
+            {
+                throw new HubException(Stopped);
             }
             catch (ApiException exception)
             {

@@ -55,9 +55,12 @@ internal sealed class LiveScheduling(LiveContext context, AccessGuard guard)
         using var cursor = await context.Pipeline.WatchAsync(selection, afterRevision.Value, cancellationToken);
         await using var cancelled = cancellationToken.UnsafeRegister(
             static state => ((WatchCursor)state!).Wake(), cursor);
+        var stale = context.Pipeline.Context.Staleness.RequireCurrent();
+        await using var staled = stale.UnsafeRegister(static state => ((WatchCursor)state!).Wake(), cursor);
         var changes = new List<SelectedChange>();
         while (!cancellationToken.IsCancellationRequested)
         {
+            LiveWatch.RequireCurrent(stale);
             var placed = new List<PlacedPod>();
             var waiting = new List<WaitingPod>();
             do

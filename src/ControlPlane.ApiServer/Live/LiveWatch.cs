@@ -67,10 +67,7 @@ internal sealed class LiveWatch(LiveContext context, AccessGuard guard)
         var changes = new List<SelectedChange>();
         while (!cancellationToken.IsCancellationRequested)
         {
-            if (stale.IsCancellationRequested)
-            {
-                throw ApiErrors.ServiceUnavailable("this server has fallen behind; watch again, on any server");
-            }
+            RequireCurrent(stale);
 
             // Coalesce the changes that arrived while the previous events were being sent.
             while (pending.Count < ChangesMax && Read(cursor, changes))
@@ -79,13 +76,26 @@ internal sealed class LiveWatch(LiveContext context, AccessGuard guard)
                 changes.ForEach(pending.Add);
             }
 
-            if (pending.Count == 0 && cursor.HasEnded) yield break;
+            if (pending.Count == 0 && cursor.HasEnded)
+            {
+                throw ApiErrors.ServiceUnavailable(
+                    $"the definition of {selection.Resource.QualifiedName} has changed or is gone; watch again");
+            }
+
             if (pending.Count == 0) await cursor.WaitAsync();
             foreach (var (change, resumeAfter) in WithResumePoints(pending.Drain(), change => change.Revision))
             {
                 yield return Event(change.Type, change.Encodings.Json, resumeAfter);
             }
         }
+    }
+
+    /// <param name="stale">Canceled when this server is no longer current.</param>
+    /// <exception cref="ApiException">503 if it is.</exception>
+    public static void RequireCurrent(CancellationToken stale)
+    {
+        if (!stale.IsCancellationRequested) return;
+        throw ApiErrors.ServiceUnavailable("this server has fallen behind; watch again, on any server");
     }
 
     // One revision can change several objects. Only its last event may let a client resume after it.

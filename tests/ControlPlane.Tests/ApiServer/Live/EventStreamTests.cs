@@ -66,6 +66,21 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
     }
 
     [Fact]
+    public async Task A_server_that_stops_says_so_in_the_last_event()
+    {
+        var stopping = new ServerFixture();
+        await stopping.InitializeAsync();
+        using var client = stopping.Client(ServerFixture.AdminToken);
+        using var reader = new StreamReader(await client.GetStreamAsync($"{EventStreamEndpoint.Path}?kind=Pod"));
+        await NextAsync(reader);
+
+        await stopping.DisposeAsync();
+
+        Assert.Equal("event: end", await LineAsync(reader));
+        Assert.Contains("this server is stopping", await LineAsync(reader));
+    }
+
+    [Fact]
     public async Task Only_allowed_origins_can_use_the_live_streams()
     {
         const string Board = "https://board.test";

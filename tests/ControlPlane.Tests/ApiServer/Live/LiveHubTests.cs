@@ -74,7 +74,8 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
         Assert.Equal("ADDED a", await NextAsync(events));
         await server.SendAsync("PATCH", $"{Definitions}/sites.live.test",
             """{"spec":{"names":{"shortNames":["st"]}}}""", "application/merge-patch+json");
-        Assert.False(await events.MoveNextAsync().AsTask().OrTimeoutAsync());
+        var end = await Assert.ThrowsAsync<HubException>(() => events.MoveNextAsync().AsTask().OrTimeoutAsync());
+        Assert.Contains("ServiceUnavailable: the definition of sites.live.test has changed", end.Message);
     }
 
     [Theory]
