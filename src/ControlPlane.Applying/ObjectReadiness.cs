@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
@@ -31,6 +32,17 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
     private static readonly ObjectReadiness Undetermined = new(ReadinessState.Undetermined, "has no known problem");
     private static readonly ObjectReadiness Unseen = Progressing("waits for its controller");
 
+    /// <summary>Whether its pods run, so that they can still crash.</summary>
+    public bool IsServing => this == Ready;
+
+    /// <summary>Returns whether an object's pods are ready as soon as they run, which proves little.</summary>
+    public static bool LacksProbe(ResourceObject item)
+    {
+        var spec = item.ToDocument().Object("spec");
+        var pod = item.Resource == Pod.Resource ? spec : spec.Object("template", "spec");
+        return pod.Items("containers").Any(one => one["readinessProbe"] is null && one["startupProbe"] is null);
+    }
+
     /// <summary>Returns null for a kind that takes effect when it is stored.</summary>
     /// <param name="applied">The result of the write.</param>
     /// <param name="current">Its latest version, or null if it has been deleted.</param>
@@ -56,7 +68,7 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
             "apiservices.apiregistration.k8s.io" => OfCondition(document, "Available") ?? Unseen,
             "persistentvolumeclaims" when document.Text("status", "phase") == ClaimPhase.Bound => Ready,
             "persistentvolumeclaims" or "services" or "ingresses.networking.k8s.io" => Undetermined,
-            _ => ResourceFacts.Has(applied.Resource.Kind) ? null : OfCustom(document),
+            _ => ResourceFacts.Has(applied.Resource.Kind) ? null : OfCustom(CustomReadiness.Of(document)),
         };
     }
 
@@ -116,19 +128,15 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
         _ => Progressing("has not finished"),
     };
 
-    private static ObjectReadiness OfCustom(JsonObject document)
+    private static ObjectReadiness OfCustom(CustomReadiness readiness) => readiness.State switch
     {
-        if (document.Count("status") == 0) return new(ReadinessState.Unreported, "has no status");
-        var observed = ConditionOf(document, "Ready").Number("observedGeneration")
-            ?? document.Number("status", "observedGeneration");
-        if (observed < document.Number("metadata", "generation")) return Unseen;
-        return OfCondition(document, "Ready") ?? document.Flag("status", "ready") switch
-        {
-            true => Ready,
-            false => Progressing("is not ready"),
-            null => Undetermined,
-        };
-    }
+        CustomState.Ready => Ready,
+        CustomState.Unready => Progressing($"is not ready: {readiness.Cause}".TrimEnd(' ', ':')),
+        CustomState.Failing => Progressing($"cannot be reconciled: {readiness.Cause}"),
+        CustomState.Unobserved => Unseen,
+        CustomState.Unreported => new(ReadinessState.Unreported, "has no status"),
+        _ => Undetermined,
+    };
 
     private static ObjectReadiness? OfCondition(JsonObject document, string type)
     {

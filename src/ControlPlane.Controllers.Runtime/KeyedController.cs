@@ -69,6 +69,10 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
     /// <summary>Returns the object on which to record a key's failure, or null if it no longer exists.</summary>
     protected virtual ResourceObject? ObjectOf(TKey key) => null;
 
+    /// <summary>Of the API's errors, only a rejection by validation or admission concerns the object.</summary>
+    protected static bool ConcernsObject(Exception error) =>
+        error is not ApiException or ApiException { Status.Code: 400 or 403 or 422 };
+
     private async Task WorkAsync(ControllerMetrics metrics, CancellationToken cancellationToken)
     {
         for (var turn = 0u; ; turn++)
@@ -102,9 +106,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
                 var delay = Queue.AddAfterFailure(key);
                 ControllerMetrics.CountError(name);
                 context.Logger.Failed(error, name, key, delay.TotalSeconds);
-                // Of the API's errors, only a rejection by validation or admission concerns the object.
-                if (error is not ApiException or ApiException { Status.Code: 400 or 403 or 422 }
-                    && ObjectOf(key) is { } item)
+                if (ConcernsObject(error) && ObjectOf(key) is { } item)
                 {
                     context.Events.RecordFailure(name, item.Key, item.Uid, error);
                 }

@@ -113,6 +113,9 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// <summary>The API client for in-process components.</summary>
     public InProcessClient Client { get; }
 
+    /// <summary>Why this server cannot confirm that its state is current, or null if it can.</summary>
+    public string? StaleReason => _pipeline.Context.Staleness.Reason;
+
     /// <summary>The latest revision that this server has applied.</summary>
     public long Revision => _pipeline.Context.Store.Latest.Revision.Value;
 

@@ -46,4 +46,7 @@ public sealed record ReportedProblem(
 {
     /// <summary>The values of <see cref="Severity"/>.</summary>
     public const string Outage = "outage", Error = "error", Warning = "warning", Queued = "queued";
+
+    /// <summary>The <see cref="Severity"/> of something that could not be checked.</summary>
+    public const string Unknown = "unknown";
 }

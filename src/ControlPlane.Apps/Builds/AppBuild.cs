@@ -89,7 +89,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
         var elapsed = TimeProvider.System.GetElapsedTime(started);
         terminal.Out.WriteLine($"{Process}: succeeded in {elapsed.TotalSeconds:F1}s");
 
-        Task<int> RunWithAsync(string? claim)
+        async Task<int> RunWithAsync(string? claim)
         {
             // A tenth stays free, so that a volume that does enforce its size is emptied too.
             var limitKiB = claim is null ? 0 : Quantity.Parse(app.Settings.Build.CacheSize).Value / 1024 / 10 * 9;
@@ -99,7 +99,9 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
             {
                 OnPending = claim is null ? null : pod => RequireNode(pod, TimeProvider.System.GetElapsedTime(started)),
             };
-            return runner.RunAsync(PodOf(app, claim, timeout), words, () => input, output, stop);
+            var exitCode = await runner.RunAsync(PodOf(app, claim, timeout), words, () => input, output, stop);
+            if (runner.ImposedEnd is not { } end) return exitCode;
+            throw new UserException($"build failed: it {end.Summary}", "Nothing was rolled out.");
         }
     }
 

@@ -220,6 +220,8 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
 
     public static string? FailureOf(Pod pod, string process)
     {
+        var end = PodEnd.Of(pod);
+        if (pod.Status.Phase == PodPhase.Failed && end.IsImposed) return $"it {end.Summary}";
         if (pod.IsReady || StatusOf(pod, process) is not { } status) return null;
         if ((status.State.Terminated ?? status.LastState.Terminated) is { } exit)
         {

@@ -15,6 +15,11 @@ namespace ControlPlane.Apps.Sessions;
 /// <summary>Runs one command in a temporary pod, with its streams connected to the client's.</summary>
 internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal terminal, TimeSpan startTimeout)
 {
+    // The exit codes after SIGKILL and SIGTERM.
+    private const int Killed = 137, Terminated = 143;
+
+    private static readonly TimeSpan ReportTime = TimeSpan.FromSeconds(3);
+
     private const string DeniedRemedy = "It needs the permission to create pods/exec";
 
     // The channels of v5.channel.k8s.io.
@@ -25,6 +30,9 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
 
     /// <summary>Sees the pod repeatedly while it is pending. It may throw to give up, which deletes the pod.</summary>
     public Action<Pod>? OnPending { get; init; }
+
+    /// <summary>Why the cluster has ended the pod under the last command, or null if it has not.</summary>
+    public PodEnd? ImposedEnd { get; private set; }
 
     /// <param name="pod">From <see cref="AppVersion.IdlePod"/>.</param>
     /// <param name="openInput">Called once the command runs.</param>
@@ -54,7 +62,9 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
                 throw new UserException($"pod/{key.Name} did not start: {cause}");
             }
 
-            return await ExecAsync(key, container, command, openInput, output, stop);
+            var code = await ExecAsync(key, container, command, openInput, output, stop);
+            if (code is Killed or Terminated) ImposedEnd = await FindImposedEndAsync(key, stop);
+            return code;
         }
         finally
         {
@@ -90,6 +100,15 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
                 : "The pod, its node or a server may have stopped; try again";
             throw new UserException($"the connection to pod/{key.Name} failed: {lost.Message} {remedy}");
         }
+    }
+
+    // The agent reports the pod's end just after the command's.
+    private async Task<PodEnd?> FindImposedEndAsync(ResourceKey key, CancellationToken stop)
+    {
+        var pod = await Poll.UntilAsync(() => store.Client.FindAsync<Pod>(key, stop), now => now?.IsFinished != false,
+            ProcessFollower.PollInterval, ReportTime, TimeProvider.System, stop);
+        if (pod is null) return new(PodEndCause.Stopped, "was stopped: its pod was evicted or deleted");
+        return PodEnd.Of(pod) is { IsImposed: true } end ? end : null;
     }
 
     private bool HasStartedOrFailed(Pod pod, string container)

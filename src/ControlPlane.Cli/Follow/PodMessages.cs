@@ -64,7 +64,9 @@ internal static class PodMessages
     {
         var duration = DurationOf(pod) is { } time ? $" in {Durations.Exact(time)}" : "";
         if (pod.Status.Phase == PodPhase.Succeeded) return ($"done{duration}", null);
-        foreach (var status in pod.Status.ContainerStatuses)
+        var end = PodEnd.Of(pod);
+        if (end.IsImposed) return ($"failed{duration}: it {end.Summary}", Color.Red);
+        foreach (var status in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
         {
             if (status.State.Terminated is not { ExitCode: not 0 } ended) continue;
             var reason = string.IsNullOrEmpty(ended.Reason) || ended.Reason == "Error" ? "" : $" ({ended.Reason})";
@@ -72,9 +74,7 @@ internal static class PodMessages
             return ($"failed with exit code {ended.ExitCode}{reason}{duration}{message}", Color.Red);
         }
 
-        var why = string.Join(
-            ": ", new[] { pod.Status.Reason, pod.Status.Message }.Where(text => !string.IsNullOrEmpty(text)));
-        return (why.Length > 0 ? $"failed: {why}" : "failed", Color.Red);
+        return ("failed", Color.Red);
     }
 
     private static TimeSpan? DurationOf(Pod pod)

@@ -21,6 +21,7 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
     private readonly string _id;
     private readonly FaultIsolator _faults;
     private readonly CallRunner _calls;
+    private readonly OutcomeRecorder _outcomes;
     private readonly Func<ResourceObject, bool>? _concerns = TReconciler.Interest.Concerns;
     private readonly IReadOnlyDictionary<GroupVersionKind, ListQuery> _queries = TReconciler.Interest.Queries;
     private readonly (IFinalizer<T> Code, string Name)? _finalizer;
@@ -34,6 +35,7 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
         _faults = plugin.Faults;
         _id = PluginContext.SlugOf($"{plugin.Name}.{name}");
         _calls = new(context, plugin.Name, Name, $"controlplane.dev/results.{_id}");
+        _outcomes = new(context, Name, _id);
         ChildAnnotation = ChildAnnotations.Of(_id);
         Executor.InlineStatusKinds = plugin.InlineStatusKinds;
         if (reconciler is not IFinalizer<T> code) return;
@@ -64,6 +66,7 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
         {
             Forget(key);
             _calls.Forget(resourceKey);
+            _outcomes.Forget(resourceKey);
             _faults.Forget(_id, subject);
             return SyncResult.Done();
         }
@@ -80,7 +83,9 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
         var work = new PluginWork(_id, subject, VersionOf(item, document, lineage));
         if (!_faults.TryBegin(work, out var delay, out var problem))
         {
-            if (problem is not null) Context.ReportProblem(Name, item, "SetAside", problem);
+            if (problem is null) return SyncResult.Done(delay, keepsBackoff: true);
+            Context.ReportProblem(Name, item, "SetAside", problem);
+            await RecordOutcomeAsync(key, item, problem, cancellationToken);
             return SyncResult.Done(delay, keepsBackoff: true);
         }
 
@@ -93,6 +98,11 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
             world.Results = await _calls.ResultsOfAsync(item, document, cancellationToken);
             return await ReconcileAsync(key, item, work, world, cancellationToken);
         }
+        catch (Exception error) when (!cancellationToken.IsCancellationRequested && ConcernsObject(error))
+        {
+            await RecordOutcomeAsync(key, item, ExceptionSite.Describe(error), cancellationToken);
+            throw;
+        }
         finally
         {
             _faults.End(work);
@@ -103,8 +113,7 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
     {
         Context.Logger.PluginWriteRejected(Name, rejected.Subject, delay.TotalSeconds, rejected.Status.Message);
         if (ObjectOf(key) is not { } item) return;
-        Context.Events.RecordWarning(
-            Name, item, "WriteRejected", $"the write of {rejected.Subject} was rejected: {rejected.Status.Message}");
+        Context.Events.RecordWarning(Name, item, "WriteRejected", OutcomeRecorder.Describe(rejected));
     }
 
     private static string SubjectOf(ObjectName key) => $"{T.Resource.Kind.Kind} {key}";
@@ -149,6 +158,12 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
         var calls = OpenCalls(plan, world);
         var outcome = await Executor.ExecuteAsync(plan, world.HeldGroups, cancellationToken);
         var result = ResultOf(key, plan, outcome, world);
+        var error = OutcomeRecorder.ErrorOf(plan, outcome);
+
+        // A plan that has left out what was rejected earlier, or that waits for a call, proves nothing.
+        var isWhole = outcome is PlanOutcome.Succeeded { RejectedGroups.Count: 0 } && world.MayCreate
+            && world.HeldGroups is not { Count: > 0 } && calls.Count == 0;
+        if (error is not null || isWhole) await RecordOutcomeAsync(key, item, error, cancellationToken);
         if (outcome is not PlanOutcome.Succeeded) return result;
         calls.RemoveAll(IsBlocked);
 
@@ -189,6 +204,15 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
 
         bool IsBlocked(PlanStep step) => step.Group is { } group
             && (outcome.RejectedGroups.ContainsKey(group) || world.HeldGroups?.Contains(group) == true);
+    }
+
+    private async Task RecordOutcomeAsync(
+        ObjectName key, ResourceObject item, string? error, CancellationToken cancellationToken)
+    {
+        var written = _concerns?.Invoke(item) == false
+            ? await _outcomes.RemoveAsync(item, cancellationToken)
+            : await _outcomes.RecordAsync(item, error, cancellationToken);
+        if (written is not null) AwaitInCache(key, written);
     }
 
     // The write's watch event enqueues the object again.

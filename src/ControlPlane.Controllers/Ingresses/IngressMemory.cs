@@ -8,6 +8,8 @@ internal sealed class IngressMemory
 
     private Dictionary<(string Uid, string Message), DateTimeOffset> _previous = [], _current = [];
 
+    private Dictionary<string, string[]> _previousWarnings = [], _currentWarnings = [];
+
     /// <summary>The UID of the DaemonSet that a sweep has deleted, which the cache may still show.</summary>
     public string? DeletedProxies { get; set; }
 
@@ -16,6 +18,15 @@ internal sealed class IngressMemory
     {
         _previous = _current;
         _current = [];
+        _previousWarnings = _currentWarnings;
+        _currentWarnings = [];
+    }
+
+    /// <summary>Notes the messages of an Ingress's warnings, and returns those that it no longer has.</summary>
+    public IEnumerable<string> ReplaceWarnings(string uid, string[] messages)
+    {
+        if (messages.Length > 0) _currentWarnings[uid] = messages;
+        return _previousWarnings.GetValueOrDefault(uid, []).Except(messages);
     }
 
     /// <summary>Returns whether the last sweep has seen a problem.</summary>

@@ -1,6 +1,7 @@
 using System.Net;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.DaemonSets;
+using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
@@ -81,6 +82,7 @@ internal sealed class IngressStatuses
             if (HasOurStatus(ingress)) Write([]);
             var missing = BuiltInIngress.FindMissingClass(ingress, _classes, _world.Settings);
             if (missing is not null) Report("Warning", IngressPolicy.NoClassReason, missing);
+            Withdraw([]);
             return;
         }
 
@@ -97,6 +99,7 @@ internal sealed class IngressStatuses
         var problems = ProblemsOf(policy).Concat(_proxyProblems).Concat(ProblemsOf(ingress))
             .Distinct().Take(ProblemsMax).ToList();
         foreach (var (reason, message) in problems) Report("Warning", reason, message);
+        Withdraw([.. problems.Select(problem => problem.Message).Where(message => message != NotEnforced)]);
         if (problems.Count == 0 && _addresses.Count == 0)
         {
             Report("Normal", "WaitingForProxy", "waiting for the proxy; see: "
@@ -109,6 +112,14 @@ internal sealed class IngressStatuses
         {
             if (!_memory.ShouldReport(ingress.Metadata.Uid, message, _world.Now)) return;
             plan.Event(ingress, type, reason, message);
+        }
+
+        void Withdraw(string[] remaining)
+        {
+            foreach (var warning in _memory.ReplaceWarnings(ingress.Metadata.Uid, remaining))
+            {
+                plan.Event(ingress, "Normal", Resolutions.Reason, Resolutions.MessageFor(warning));
+            }
         }
 
         void Write(List<LoadBalancerIngress> addresses) => plan.SetStatus(

@@ -45,9 +45,8 @@ internal sealed class StepPods
         var kubectl = $"kubectl -n {_job.Metadata.Namespace}";
         if (_lost is [var lost, ..] && !MayOverlap)
         {
-            return $"pod {lost.Metadata.Name} may still run on node {lost.Spec.NodeName}, which is not ready; bring "
-                + $"the node back, or power it off and run: kubectl taint node {lost.Spec.NodeName} "
-                + $"{Node.OutOfServiceTaint}=nodeshutdown:NoExecute";
+            return $"pod {lost.Metadata.Name} may still run on node {lost.Spec.NodeName}, which is not ready; "
+                + Fencing.AdviceFor(lost.Spec.NodeName);
         }
 
         if (_job.Spec.Suspend == true) return $"job {_job.Metadata.Name} is suspended; set its spec.suspend to false";

@@ -13,9 +13,6 @@ namespace ControlPlane.Databases.Planning;
 /// <summary>The building blocks of the planner. A method returns null if there is nothing left to do.</summary>
 internal static class CommonSteps
 {
-    /// <summary>On a StatefulSet that an operation has scaled to 0, as opposed to a user.</summary>
-    public const string StoppedAnnotation = "controlplane.dev/database-stopped";
-
     // A pod that takes longer is on a node that does not respond.
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
 
@@ -104,7 +101,7 @@ internal static class CommonSteps
         var scale = Edit(StatefulSet.Resource, world.SetOf(member), set =>
         {
             set["spec"]!["replicas"] = 0;
-            set.Annotate(StoppedAnnotation, "true");
+            set.Annotate(DatabaseMembers.StoppedAnnotation, "true");
         });
         return scale ?? world.AwaitObserved(member) ?? world.RemovePod(member);
     }

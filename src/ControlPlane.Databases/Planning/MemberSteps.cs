@@ -209,11 +209,12 @@ internal static class MemberSteps
     private static DatabaseStep? Resume(DatabaseWorld world, string member)
     {
         var stored = world.SetOf(member);
-        if (stored.Annotation(StoppedAnnotation) is null && (world.IsRepair || !world.IsFirstAMember)) return null;
+        var isStoppedByUser = stored.Annotation(DatabaseMembers.StoppedAnnotation) is null;
+        if (isStoppedByUser && (world.IsRepair || !world.IsFirstAMember)) return null;
         return Edit(StatefulSet.Resource, stored, set =>
         {
             set["spec"]!["replicas"] = 1;
-            set.Annotate(StoppedAnnotation, null);
+            set.Annotate(DatabaseMembers.StoppedAnnotation, null);
         });
     }
 }

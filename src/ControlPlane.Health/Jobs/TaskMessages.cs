@@ -1,8 +1,7 @@
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Rules;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Health.Jobs;
@@ -10,9 +9,6 @@ namespace ControlPlane.Health.Jobs;
 /// <summary>Explains why a task has failed or waits, in the terms of <c>job run</c>. Pure.</summary>
 internal static class TaskMessages
 {
-    // A live agent has confirmed a deletion by then.
-    private static readonly TimeSpan ConfirmationTime = TimeSpan.FromSeconds(10);
-
     /// <summary>Returns why the cluster has stopped a task that will start again, or null.</summary>
     public static string? DisruptionOf(Pod pod)
     {
@@ -26,19 +22,13 @@ internal static class TaskMessages
     public static string FailureOf(Pod pod)
     {
         var task = $"task {JobMarkers.IndexOf(pod)}";
-        if (pod.Status.Reason == "DeadlineExceeded")
+        var end = PodEnd.Of(pod);
+        var output = pod.Status.ContainerStatuses.FirstOrDefault()?.State.Terminated?.Message;
+        return end.Cause switch
         {
-            var limit = Saturating.Seconds(pod.Spec.ActiveDeadlineSeconds ?? 0);
-            return $"{task} exceeded its time limit of {Durations.Exact(limit)}";
-        }
-
-        if (!string.IsNullOrEmpty(pod.Status.Message)) return $"{task} was stopped: {pod.Status.Message.Trim()}";
-        return pod.Status.ContainerStatuses.FirstOrDefault()?.State.Terminated switch
-        {
-            null => $"{task} failed",
-            { Reason: "OOMKilled" } => $"{task} ran out of memory; raise --memory",
-            { Message.Length: > 0 } end => $"{task} exited with code {end.ExitCode}: {end.Message.Trim()}",
-            var end => $"{task} exited with code {end.ExitCode}",
+            PodEndCause.OutOfMemory => $"{task} ran out of memory; raise --memory",
+            PodEndCause.Exited when !string.IsNullOrEmpty(output) => $"{task} {end.Summary}: {output.Trim()}",
+            _ => $"{task} {end.Summary}",
         };
     }
 
@@ -52,23 +42,16 @@ internal static class TaskMessages
         }
 
         var unfinished = job.Pods.Where(pod => !pod.IsFinished).OrderBy(JobMarkers.IndexOf).ToList();
-        if (unfinished.Find(pod => IsOnLostNode(pod, now)) is { } lost)
+        if (unfinished.Find(pod => LostPods.Includes(pod, now)) is { } lost)
         {
             return $"node {lost.Spec.NodeName} does not respond; task {JobMarkers.IndexOf(lost)} waits until it "
-                + "returns, or an administrator fences or deletes it";
+                + $"returns, or an administrator fences or deletes it: {Fencing.AdviceFor(lost.Spec.NodeName)}";
         }
 
         if (unfinished.Count > 0) return unfinished.Select(ObstacleOf).FirstOrDefault(text => text is { Length: > 0 });
         var uid = job.Latest.Metadata.Uid;
         return events.Where(one => one.Reason == "FailedCreate" && one.InvolvedObject.Uid == uid)
             .MaxBy(one => one.Metadata.CreationTimestamp)?.Message;
-    }
-
-    // A task has no probes, so only the node controller makes one unready while its container is ready.
-    private static bool IsOnLostNode(Pod pod, DateTimeOffset now)
-    {
-        if (pod.Metadata.DeletionTimestamp is { } end) return pod.IsBound && now - end > ConfirmationTime;
-        return !pod.IsReady && pod.Status.Conditions.IsTrue("ContainersReady");
     }
 
     private static string? ObstacleOf(Pod pod) => pod.IsBound

@@ -1,10 +1,10 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
-using ControlPlane.Api.Views;
 using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Objects;
@@ -23,16 +23,15 @@ internal static class AppProblems
 
     private static readonly TimeSpan LogLead = TimeSpan.FromMinutes(1);
 
-    /// <summary>Returns the unreplicated databases without a ready pod, then lost pods, and then crashes.</summary>
+    /// <summary>Returns the unreplicated databases without a ready pod, and then crashes.</summary>
     public static IEnumerable<ClusterProblem> OfWorkloads(ClusterSnapshot cluster)
     {
         var workloads = cluster.Workloads
             .Where(one => one.Item.View is Deployment or StatefulSet && AppOf(one.Item) is not null).ToList();
         var down = workloads.Where(one => EngineOf(one.Item) is not null && one.Progress.Done == 0)
             .Where(one => DatabaseMembers.MemberOf(one.Item.Metadata) is null)
-            .Select(one => OfDatabase(one, cluster.Now));
-        var lost = workloads.Where(_ => cluster.Nodes.IsEmpty).Select(OfLostPod).OfType<ClusterProblem>();
-        return down.Concat(lost).Concat(workloads.Select(one => OfCrash(one, cluster.Now)).OfType<ClusterProblem>());
+            .Select(one => DatabaseProblems.Excuse(OfDatabase(one, cluster.Now), [one], cluster));
+        return down.Concat(workloads.Select(one => OfCrash(one, cluster.Now)).OfType<ClusterProblem>());
     }
 
     public static IEnumerable<ClusterProblem> OfTraffic(ClusterSnapshot cluster, ServiceProblems services)
@@ -102,34 +101,16 @@ internal static class AppProblems
         };
     }
 
-    // For a team, which may not list nodes. The control plane marks a lost node's pods unready, not their containers.
-    private static ClusterProblem? OfLostPod(WorkItem workload)
-    {
-        if (workload.Item.View is not Deployment deployment) return null;
-        if (deployment.Status.ReadyReplicas >= deployment.Replicas) return null;
-        var pod = workload.PodItems.Where(item => item.IsUnready).Select(item => item.Pod!).FirstOrDefault(one =>
-            one.IsAlive && one.Status.ContainerStatuses.Length > 0
-            && one.Status.ContainerStatuses.All(status => status.Ready));
-        if (pod?.Status.Conditions.Find("Ready") is not { Reason: null or "" } ready) return null;
-
-        var key = workload.Item.Key;
-        var rank = deployment.Status.ReadyReplicas == 0 ? ProblemRank.ServiceDown : ProblemRank.ServicePartlyDown;
-        var reason = $"Its pod is on node {pod.Spec.NodeName}, which is not ready.";
-        var command = $"kubectl -n {key.Namespace} describe pod {pod.Metadata.Name}";
-        var since = ready.LastTransitionTime ?? pod.Metadata.CreationTimestamp;
-        return new(key, rank, "is on a lost node", reason, null, command, since) { IsCausedByNode = true };
-    }
-
     // A run that was lost with its host has another reason, and is no fault of the app.
     private static ClusterProblem? OfCrash(WorkItem workload, DateTimeOffset now)
     {
-        var exit = workload.PodItems.Select(item => item.Pod!).Where(pod => pod.IsAlive)
-            .SelectMany(pod => pod.Status.ContainerStatuses).Select(status => status.LastState.Terminated)
-            .Where(one => one?.Reason is "Error" or "OOMKilled").MaxBy(one => one!.FinishedAt);
-        if (exit?.FinishedAt is not { } time || now - time > CrashAgeMax) return null;
-
+        var (pod, status) = workload.PodItems.Select(item => item.Pod!).Where(one => one.IsAlive)
+            .SelectMany(one => one.Status.ContainerStatuses, (one, container) => (Pod: one, Status: container))
+            .Where(run => run.Status.LastState.Terminated?.Reason is "Error" or "OOMKilled")
+            .OrderByDescending(run => run.Status.LastState.Terminated!.FinishedAt).FirstOrDefault();
+        if (status?.LastState.Terminated!.FinishedAt is not { } time || now - time > CrashAgeMax) return null;
         var restarts = Plural.Of(workload.RestartCount, "restart");
-        var reason = $"{PodProblem.DescribeExit(exit)} Its pods have had {restarts}.";
+        var reason = $"{PodEnd.Of(pod, status).ToSentence()} Its pods have had {restarts}.";
         return new(workload.Item.Key, ProblemRank.ServicePartlyDown, "has crashed", reason, null, "", time)
         {
             HasLogs = true,

@@ -38,6 +38,12 @@ public sealed record ClusterItem(ResourceObject Object, IResource View)
     /// <summary>Whether the object is a pod that is neither ready nor terminating.</summary>
     public bool IsUnready { get; } = View is Pod { IsReady: false, Metadata.IsBeingDeleted: false };
 
+    /// <summary>Until when a ready pod has not outlived its last crash. The default value for most.</summary>
+    internal DateTime UnprovenUntil { get; } = View is Pod pod ? Restarts.UnprovenUntil(pod) : default;
+
+    /// <summary>Whether the object is a pod that is being deleted, and has not stopped.</summary>
+    internal bool IsTerminating { get; } = View is Pod { IsFinished: false, Metadata.IsBeingDeleted: true };
+
     /// <summary>Returns the pods among the items, newest first.</summary>
     public static IEnumerable<Pod> PodsIn(IEnumerable<ClusterItem> items) => items.Where(item => item.Pod is not null)
         .OrderByDescending(item => item.Created).ThenBy(item => item.Object.Name, StringComparer.Ordinal)

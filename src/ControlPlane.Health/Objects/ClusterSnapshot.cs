@@ -8,8 +8,6 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.Health.Problems;
 
@@ -32,6 +30,7 @@ public sealed class ClusterSnapshot
     private readonly List<ClusterItem> _events = [];
     private readonly List<ClusterItem> _supporting = [];
     private readonly List<ClusterItem> _hidden = [];
+    private readonly List<ClusterItem> _withEvents = [];
     private readonly ConcurrentDictionary<ResourceKey, ClusterItem?> _foundPods = [];
     private readonly ConcurrentDictionary<string, NodeUse> _uses = [];
     private readonly Lazy<PoolCapacity?> _pool;
@@ -69,8 +68,7 @@ public sealed class ClusterSnapshot
                 continue;
             }
 
-            // These are watched only to detect problems.
-            if (item.Pod is null && item.View is EndpointSlice or PluginView or VolumeBackup or Lease or DatabaseServer)
+            if (item.Pod is null && WatchedKind.IsHidden(item.View))
             {
                 _hidden.Add(item);
                 continue;
@@ -129,7 +127,7 @@ public sealed class ClusterSnapshot
     public IEnumerable<ClusterItem> Queues => _ownersByUid.Values.Where(item => item.View is Queue)
         .OrderBy(item => item.Metadata.Name, StringComparer.Ordinal);
 
-    /// <summary>All objects except events, EndpointSlices, plug-ins, backups, Leases and DatabaseServers.</summary>
+    /// <summary>All objects except events, and those of the kinds that are watched only for problems.</summary>
     public IReadOnlyList<ClusterItem> Items { get; }
 
     /// <summary>Decides which buttons the viewer is offered.</summary>
@@ -156,6 +154,13 @@ public sealed class ClusterSnapshot
     internal ILookup<(string? Namespace, string? App), ClusterProblem> ProblemsByApp => field ??= Problems
         .Where(problem => problem is { App: not null, CausedBy: null })
         .ToLookup(problem => (problem.About.Namespace, problem.App));
+
+    /// <summary>The <see cref="Items"/> that are the subject of an event.</summary>
+    internal IReadOnlyList<ClusterItem> WithEvents => _withEvents;
+
+    /// <summary>By namespace and name.</summary>
+    internal ILookup<(string?, string), DatabaseServer> DatabaseServers => field ??= _hidden.Select(item => item.View)
+        .OfType<DatabaseServer>().ToLookup(server => (server.Metadata.Namespace, server.Metadata.Name));
 
     private ILookup<ResourceDescriptor, ClusterItem> ItemsByKind =>
         field ??= Items.Concat(_events).ToLookup(item => item.Object.Resource);
@@ -271,8 +276,8 @@ public sealed class ClusterSnapshot
     {
         var events = _events.ConvertAll(item => (Event)item.View);
         var uids = events.Select(one => one.InvolvedObject.Uid).ToHashSet();
-        var homes = Items.Where(item => uids.Contains(item.Object.Uid))
-            .ToLookup(item => (string?)item.Object.Uid, item => item.Object.Namespace);
+        _withEvents.AddRange(Items.Where(item => uids.Contains(item.Object.Uid)));
+        var homes = _withEvents.ToLookup(item => (string?)item.Object.Uid, item => item.Object.Namespace);
         return events.FindAll(one => homes[one.InvolvedObject.Uid].DefaultIfEmpty(one.InvolvedObject.Namespace)
             .All(home => string.IsNullOrEmpty(home)
                 ? one.Metadata.Namespace is "default" or "kube-system" : one.Metadata.Namespace == home));
@@ -301,7 +306,7 @@ public sealed class ClusterSnapshot
 
     // Stops below a custom object, because only its children have a known status. An object in an owner cycle is its
     // own root.
-    private ClusterItem RootOf(ClusterItem item)
+    internal ClusterItem RootOf(ClusterItem item)
     {
         var top = item;
         for (var step = 0; step < OwnersMax; step++)

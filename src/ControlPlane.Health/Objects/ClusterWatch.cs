@@ -39,10 +39,11 @@ internal sealed class ClusterWatch
     // The kinds that have a watch. Each task completes with the kind's first list.
     private readonly ConcurrentDictionary<string, Task> _watched = new();
     private readonly ConcurrentDictionary<string, ResourceDescriptor> _unlisted = new();
+    private readonly ConcurrentDictionary<string, ResourceDescriptor> _unreadable = new();
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _snapshotLock = new();
-    private volatile FailingWebhook[] _webhooks = [];
-    private volatile ClusterProblem[] _serverProblems = [];
+    private FailingWebhook[] _webhooks = [];
+    private ClusterProblem[] _serverProblems = [];
     private ClusterSnapshot? _snapshot;
     private long _snapshotAt;
     private long _snapshotVersion = -1;
@@ -71,6 +72,9 @@ internal sealed class ClusterWatch
 
     /// <inheritdoc cref="IServerHealth.RequestSurvey"/>
     public void RequestSurvey() => _server.RequestSurvey();
+
+    /// <summary>Whether <see cref="WhenListedAsync"/> has completed.</summary>
+    public bool IsListed => _listed.Task.IsCompleted;
 
     /// <summary>The number of watched objects.</summary>
     public int Count => _items.Count;
@@ -103,6 +107,26 @@ internal sealed class ClusterWatch
         }
     }
 
+    /// <summary>Puts what the server knows now into the next snapshot. That also happens every second.</summary>
+    public void ReadServer()
+    {
+        lock (_snapshotLock)
+        {
+            var unreadable = _unreadable.Values.OrderBy(kind => kind.QualifiedName, StringComparer.Ordinal)
+                .Select(kind => ServerProblems.OfUnreadable(kind, _time.GetUtcNow()));
+            ClusterProblem[] problems = [.. _server.Problems, .. unreadable];
+            FailingWebhook[] webhooks = [.. _server.FailingWebhooks];
+
+            // Their start times are derived from the clock, and differ slightly at each reading.
+            var areSame = problems.Select(WithoutStart).SequenceEqual(_serverProblems.Select(WithoutStart));
+            if (areSame && webhooks.SequenceEqual(_webhooks)) return;
+            _serverProblems = problems;
+            _webhooks = webhooks;
+            _cooldownUntil = 0;
+            Interlocked.Increment(ref _version);
+        }
+    }
+
     /// <summary>Reads the cluster at an earlier revision.</summary>
     /// <exception cref="ApiException">410 if the revision has been compacted.</exception>
     public async Task<ClusterSnapshot> ReadAsync(
@@ -132,20 +156,7 @@ internal sealed class ClusterWatch
             }
 
             await Task.WhenAll(_watched.Values).WaitAsync(stopping);
-            if (!_server.FailingWebhooks.SequenceEqual(_webhooks))
-            {
-                _webhooks = [.. _server.FailingWebhooks];
-                Interlocked.Increment(ref _version);
-            }
-
-            // Their start times are derived from the clock, and differ slightly at each reading.
-            var problems = _server.Problems.ToArray();
-            if (!problems.Select(WithoutStart).SequenceEqual(_serverProblems.Select(WithoutStart)))
-            {
-                _serverProblems = problems;
-                Interlocked.Increment(ref _version);
-            }
-
+            ReadServer();
             _listed.TrySetResult();
             await Task.Delay(DiscoveryInterval, _time, stopping);
         }
@@ -155,6 +166,7 @@ internal sealed class ClusterWatch
 
     private async Task WatchKindAsync(WatchedKind kind, TaskCompletionSource listed, CancellationToken stopping)
     {
+        var name = kind.Resource.QualifiedName;
         var stream = new ListWatch(Retries, _time, Random.Shared)
         {
             IsRetryable = error => error is ApiException || ListWatch.IsTransient(error),
@@ -164,7 +176,9 @@ internal sealed class ClusterWatch
             // A custom kind whose conversion webhook is down must not hide the problems of the others.
             OnInterrupted = _ =>
             {
-                if (kind.Resource.Custom is not null) listed.TrySetResult();
+                if (kind.Resource.Custom is null) return;
+                if (_unlisted.ContainsKey(name)) _unreadable[name] = kind.Resource;
+                listed.TrySetResult();
             },
         };
         try
@@ -172,7 +186,8 @@ internal sealed class ClusterWatch
             await stream.RunAsync(_client, kind.Resource, kind.Query, list =>
             {
                 Replace(kind, list.Items);
-                _unlisted.TryRemove(kind.Resource.QualifiedName, out _);
+                _unlisted.TryRemove(name, out _);
+                _unreadable.TryRemove(name, out _);
                 Interlocked.Increment(ref _version);
                 listed.TrySetResult();
             }, (type, item) =>
@@ -189,8 +204,9 @@ internal sealed class ClusterWatch
         }
 
         Replace(kind, []);
-        _unlisted.TryRemove(kind.Resource.QualifiedName, out _);
-        _watched.TryRemove(kind.Resource.QualifiedName, out _);
+        _unlisted.TryRemove(name, out _);
+        _unreadable.TryRemove(name, out _);
+        _watched.TryRemove(name, out _);
     }
 
     // An EndpointSlice does not record when it lost its last endpoint.

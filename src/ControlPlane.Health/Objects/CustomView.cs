@@ -1,4 +1,5 @@
 using System.Text.Json;
+using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
@@ -6,22 +7,17 @@ using ControlPlane.Api.Views;
 namespace ControlPlane.Health.Objects;
 
 /// <summary>The fields that are common to all custom objects.</summary>
-/// <param name="Unready">The message of the <c>Ready</c> condition if it is False, otherwise null.</param>
-internal sealed record CustomView(ResourceObject Item, ObjectMeta Metadata, string? Unready) : IResource
+internal sealed record CustomView(ResourceObject Item, ObjectMeta Metadata, CustomReadiness Readiness) : IResource
 {
-    /// <summary>When the <c>Ready</c> condition became False, if its controller recorded that.</summary>
-    public DateTimeOffset? UnreadySince { get; init; }
+    /// <summary>Whether a plug-in's runtime records its outcomes, which then replace its warning events.</summary>
+    public bool HasOutcome { get; private init; }
 
     public static CustomView Of(ResourceObject item)
     {
         var document = item.ToDocument();
-        var unready = document.Items("status", "conditions")
-            .FirstOrDefault(condition => condition.Text("type") == "Ready" && condition.Text("status") == "False");
-        var reason = unready is null ? null : new[] { unready.Text("message"), unready.Text("reason") }
-            .FirstOrDefault(text => text.Length > 0, "Its Ready condition is False, without a reason.");
-        return new(item, document.Metadata().Deserialize(KindJson.Metadata)!, reason)
+        return new(item, document.Metadata().Deserialize(KindJson.Metadata)!, CustomReadiness.Of(document))
         {
-            UnreadySince = Timestamps.TryParse(unready.Text("lastTransitionTime"), out var since) ? since : null,
+            HasOutcome = ReconcileOutcome.AllIn(document).Any(),
         };
     }
 

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
@@ -10,13 +11,35 @@ internal static class DatabaseProblems
 {
     private const string NoStandby = "lacks a standby", NoWrites = "accepts no writes", NoFailover = "cannot fail over";
 
+    private const string Stopped = "is stopped";
+
     // A member's monitor sets it on its pod.
     private const string FaultAnnotation = "controlplane.dev/database-fault";
 
     // A rolling restart or a failover takes less.
     private static readonly TimeSpan Delay = TimeSpan.FromMinutes(2);
 
-    public static bool Includes(ClusterProblem problem) => problem.What is NoStandby or NoWrites or NoFailover;
+    // The first start pulls an image, and the standbys copy the data.
+    private static readonly TimeSpan CreationTime = TimeSpan.FromMinutes(5);
+
+    public static bool Includes(ClusterProblem problem) =>
+        problem.What is NoStandby or NoWrites or NoFailover or Stopped;
+
+    /// <summary>Returns a notice instead, if a user has stopped the database, or it is being created.</summary>
+    /// <param name="problem">One that has no other cause than the lack of ready pods.</param>
+    public static ClusterProblem Excuse(ClusterProblem problem, List<WorkItem> members, ClusterSnapshot cluster)
+    {
+        if (members.TrueForAll(IsStoppedByUser))
+        {
+            return problem.AsNotice() with { What = Stopped, Reason = "The database is scaled to 0." };
+        }
+
+        var key = members[0].Item.Key;
+        var servers = cluster.DatabaseServers[(key.Namespace, key.Name)];
+        var isNew = servers.Any(server => cluster.Now - server.Metadata.CreationTimestamp < CreationTime
+            && server.Status.Phase is null or DatabasePhase.Creating or DatabasePhase.Updating);
+        return isNew ? problem.AsNotice() with { What = PodProblem.Starting } : problem;
+    }
 
     /// <summary>Whether a database of any kind, also a single instance, should accept writes and does not.</summary>
     public static bool IsOutage(ClusterProblem problem, ClusterSnapshot cluster) =>
@@ -44,7 +67,8 @@ internal static class DatabaseProblems
         {
             if (Diagnose([.. members], causes, cluster.Now) is not { } problem) continue;
             replaced.UnionWith(members.Select(one => one.Item.Key));
-            merged.Add(problem);
+            var hasCause = members.SelectMany(one => causes[one.Item.Key]).Any(cause => !cause.IsNotice);
+            merged.Add(hasCause ? problem : Excuse(problem, [.. members], cluster));
         }
 
         problems.RemoveAll(problem => replaced.Contains(problem.About));
@@ -86,6 +110,9 @@ internal static class DatabaseProblems
             IsStartUnknown = cause is null,
         };
     }
+
+    private static bool IsStoppedByUser(WorkItem member) => member.Progress.Wanted == 0
+        && member.Item.Metadata.Annotations?.ContainsKey(DatabaseMembers.StoppedAnnotation) != true;
 
     // Patroni writes its state into this annotation, as JSON without spaces.
     private static bool IsPaused(ObjectMeta pod) =>

@@ -11,6 +11,11 @@ namespace ControlPlane.Health.Objects;
 /// <param name="Step">The <c>kubectl</c> arguments for the next diagnostic step.</param>
 internal sealed record PodProblem(string What, string Reason, string? Output, string Step, DateTimeOffset Since)
 {
+    public const string Failed = "failed", Starting = "is starting";
+
+    /// <summary>How long something new may be unready before that is an error.</summary>
+    public static readonly TimeSpan StartTime = TimeSpan.FromMinutes(1);
+
     // A probe fails several times before its pod becomes unready.
     private static readonly TimeSpan ProbeLeadMax = TimeSpan.FromMinutes(2);
 
@@ -24,12 +29,23 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
     /// <summary>The pod, if it cannot be scheduled.</summary>
     public Pod? Unscheduled { get; init; }
 
+    /// <summary>Whether its program has exited, which for a Job is only one attempt.</summary>
+    public bool IsExit { get; private init; }
+
     /// <param name="warnings">The pod's warning events, newest first.</param>
-    /// <param name="lostNode">The pod's node if it is not ready, or null.</param>
-    /// <returns>Null if the pod is healthy, is starting or has succeeded.</returns>
-    public static PodProblem? Of(Pod pod, IEnumerable<Event> warnings, Node? lostNode = null)
+    /// <param name="lostSince">Since when the pod's node is not ready, or null if it is.</param>
+    /// <returns>Null if the pod is healthy, has succeeded, or is being created.</returns>
+    public static PodProblem? Of(Pod pod, IEnumerable<Event> warnings, DateTimeOffset? lostSince, DateTimeOffset now)
     {
-        if (!pod.IsFinished && OfLostNode(pod, warnings, lostNode) is { } lost) return lost;
+        if (!pod.IsFinished && OfLostNode(pod, warnings, lostSince) is { } lost) return lost;
+        return OfStatus(pod, warnings, now) ?? OfStuck(pod, warnings, now);
+    }
+
+    /// <summary>Judges by the pod alone, without what needs its events, its node or its age.</summary>
+    public static PodProblem? OfStatus(Pod pod) => OfStatus(pod, [], pod.Metadata.CreationTimestamp);
+
+    private static PodProblem? OfStatus(Pod pod, IEnumerable<Event> warnings, DateTimeOffset now)
+    {
         var name = pod.Metadata.Name;
         var created = pod.Metadata.CreationTimestamp;
         var unready = pod.Status.Conditions.Find("Ready")?.LastTransitionTime ?? created;
@@ -44,26 +60,41 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
 
         foreach (var status in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
         {
-            if (OfContainer(pod, status, warnings) is { } problem) return problem;
+            if (OfContainer(pod, status, warnings, now) is { } problem) return problem;
         }
 
         if (pod.Status.Phase == PodPhase.Failed)
         {
-            var reported = new[] { pod.Status.Reason, pod.Status.Message }.Where(text => text is { Length: > 0 });
-            var reason = string.Join(": ", reported);
-            return new("failed", reason.Length > 0 ? reason : "Its pod failed.", null, $"describe pod {name}", unready);
+            return new(Failed, PodEnd.Of(pod).ToSentence(), null, $"describe pod {name}", unready) { IsExit = true };
         }
+
+        if (pod.IsReady || pod.IsFinished) return null;
 
         // A probe that failed while the pod started does not explain why it is unready now.
         var recent = warnings.Where(warning => ClusterSnapshot.TimeOf(warning) >= unready - ProbeLeadMax);
-        return pod is { IsReady: false, IsFinished: false } && Find(recent, "Unhealthy") is { } probe
-            ? new("is not ready", probe, null, $"logs {name}", unready)
-            : null;
+        if (Find(recent, "Unhealthy") is { } probe)
+        {
+            return new(IsStarting(pod, unready, now) ? Starting : "is not ready", probe, null, $"logs {name}", unready);
+        }
+
+        // Its events have expired, or a readiness gate is closed.
+        var isRunning = pod.Status.ContainerStatuses is [_, ..] all && all.All(one => one.State.Running is not null);
+        if (!isRunning || now - unready < SilentStartMax) return null;
+        var cause = pod.Status.Conditions.Find("Ready")?.Message ?? "Its pod runs, but is not ready.";
+        return new("is not ready", cause, null, $"describe pod {name}", unready);
     }
 
-    /// <summary>Reports a pod whose containers have been waiting to be created for too long.</summary>
-    /// <param name="warnings">The pod's warning events, newest first.</param>
-    public static PodProblem? OfStuck(Pod pod, IEnumerable<Event> warnings, DateTimeOffset now)
+    // Whether its first containers have only just started, and have never been ready.
+    private static bool IsStarting(Pod pod, DateTimeOffset unready, DateTimeOffset now)
+    {
+        var statuses = pod.Status.ContainerStatuses;
+        if (statuses.Any(status => status.RestartCount > 0)) return false;
+        var started = statuses.Max(status => status.State.Running?.StartedAt);
+        return unready <= started && now - started < StartTime;
+    }
+
+    // Reports a pod whose containers have been waiting to be created for too long.
+    private static PodProblem? OfStuck(Pod pod, IEnumerable<Event> warnings, DateTimeOffset now)
     {
         // The containers after an init container wait for it, however long it runs.
         var next = pod.Status.InitContainerStatuses.FirstOrDefault(one => one.State.Terminated is null && !one.Ready)
@@ -82,21 +113,27 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
     }
 
     // What a lost node last reported of its pods is out of date.
-    private static PodProblem? OfLostNode(Pod pod, IEnumerable<Event> warnings, Node? node)
+    private static PodProblem? OfLostNode(Pod pod, IEnumerable<Event> warnings, DateTimeOffset? lostSince)
     {
         var step = $"describe pod {pod.Metadata.Name}";
-        var since = node?.Status.Conditions.Find("Ready")?.LastTransitionTime ?? pod.Metadata.CreationTimestamp;
-        if ((node is not null || !pod.IsBound) && Find(warnings, "VolumeNodeLost") is { } advice)
+        var since = lostSince ?? pod.Metadata.CreationTimestamp;
+        if ((lostSince is not null || !pod.IsBound) && Find(warnings, "VolumeNodeLost") is { } advice)
         {
             return new("has its volume on a lost node", advice, null, step, since) { IsCausedByNode = true };
         }
 
-        if (node is null) return null;
-        var reason = $"Its pod is on node {node.Metadata.Name}, which is not ready.";
+        if (lostSince is null) return null;
+        var reason = $"Its pod is on node {pod.Spec.NodeName}, which is not ready.";
+        if (pod.Metadata.IsBeingDeleted)
+        {
+            reason += $" It may still run, so it has no successor; {Fencing.AdviceFor(pod.Spec.NodeName)}";
+        }
+
         return new("is on a lost node", reason, null, step, since) { IsCausedByNode = true };
     }
 
-    private static PodProblem? OfContainer(Pod pod, ContainerStatus status, IEnumerable<Event> warnings)
+    private static PodProblem? OfContainer(
+        Pod pod, ContainerStatus status, IEnumerable<Event> warnings, DateTimeOffset now)
     {
         var logs = pod.Spec.Containers.Length + pod.Spec.InitContainers.Length > 1
             ? $"logs {pod.Metadata.Name} -c {status.Name}" : $"logs {pod.Metadata.Name}";
@@ -107,9 +144,13 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
             .Select(warning => warning.FirstTimestamp ?? since).Append(since).Min();
         if (status.State.Terminated is { ExitCode: not 0 } end)
         {
-            return new("failed", DescribeExit(end), LastOutput(end, warnings), logs, since);
+            return new(Failed, PodEnd.Of(pod, status).ToSentence(), LastOutput(end, warnings), logs, since)
+            {
+                IsExit = true,
+            };
         }
 
+        if (now < Restarts.UnprovenUntil(pod, status)) return CrashLoop(ended!);
         if (status.State.Waiting is not { Reason: { Length: > 0 } reason } waiting
             || reason is "ContainerCreating" or "PodInitializing")
         {
@@ -122,10 +163,18 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
                 $"describe pod {pod.Metadata.Name}", since);
         }
 
-        var times = status.RestartCount == 1 ? "once" : $"{status.RestartCount} times";
-        var probe = Find(warnings, "Unhealthy") is { } why ? $" {why}" : "";
-        return new("is crash-looping", $"{DescribeExit(ended)} It has restarted {times}.{probe}",
-            LastOutput(ended, warnings), $"{logs} --previous", since);
+        return CrashLoop(ended);
+
+        PodProblem CrashLoop(ContainerStateTerminated last)
+        {
+            var times = status.RestartCount == 1 ? "once" : $"{status.RestartCount} times";
+            var probe = Find(warnings, "Unhealthy") is { } why ? $" {why}" : "";
+            var cause = $"{PodEnd.Of(pod, status).ToSentence()} It has restarted {times}.{probe}";
+            return new("is crash-looping", cause, LastOutput(last, warnings), $"{logs} --previous", since)
+            {
+                IsExit = true,
+            };
+        }
     }
 
     // The agent's event ends with the last line of the container's output.
@@ -140,8 +189,4 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
 
     private static string? Find(IEnumerable<Event> warnings, string reason) =>
         warnings.FirstOrDefault(warning => warning.Reason == reason)?.Message;
-
-    public static string DescribeExit(ContainerStateTerminated ended) => ended.Reason == "OOMKilled"
-        ? "It exceeded its memory limit (OOMKilled)."
-        : $"It exited with code {ended.ExitCode}.";
 }

@@ -16,14 +16,21 @@ internal sealed class SelectorIndex
 {
     private readonly ILookup<(string, string), LabeledPod> _byLabel;
 
-    public SelectorIndex(IEnumerable<WorkItem> workloads)
+    private SelectorIndex(IEnumerable<LabeledPod> pods)
     {
-        All = [.. workloads.Where(workload => workload.Item.View is not CustomView).SelectMany(PodsOf)];
+        All = [.. pods];
         _byLabel = All.SelectMany(pod => pod.Labels, (pod, label) => (Pod: pod, Label: (label.Key, label.Value)))
             .ToLookup(entry => entry.Label, entry => entry.Pod);
     }
 
     public IReadOnlyList<LabeledPod> All { get; }
+
+    public static SelectorIndex OfPods(IEnumerable<WorkItem> workloads) =>
+        new(workloads.Where(workload => workload.Item.View is not CustomView).SelectMany(PodsOf));
+
+    /// <summary>Creates a smaller index, in which one pod stands for all those of its workload.</summary>
+    public static SelectorIndex OfSamples(IEnumerable<WorkItem> workloads) =>
+        new(workloads.Where(workload => workload.Item.View is not CustomView).SelectMany(one => PodsOf(one).Take(1)));
 
     /// <summary>Returns the number of pods that <see cref="SelectedBy"/> would compare.</summary>
     public int CostOf(Service service) => CandidatesOf(service).Count();

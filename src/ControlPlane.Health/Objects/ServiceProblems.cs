@@ -51,7 +51,7 @@ internal sealed class ServiceProblems(ClusterSnapshot cluster)
     /// <param name="ofWorkloads">The problems of workloads, which can explain those of their Services.</param>
     public IEnumerable<ClusterProblem> Find(IReadOnlyList<ClusterProblem> ofWorkloads)
     {
-        var causes = ofWorkloads.ToLookup(problem => problem.About);
+        var causes = ofWorkloads.Where(one => one.Rank != ProblemRank.Warning).ToLookup(problem => problem.About);
         var empty =
             from item in cluster.Supporting
             where item.View is Service && !item.Metadata.IsBeingDeleted
@@ -64,8 +64,8 @@ internal sealed class ServiceProblems(ClusterSnapshot cluster)
 
     private SelectorIndex IndexOf(string @namespace)
     {
-        if (!_indexes.TryGetValue(@namespace, out var index)) index = _indexes[@namespace] = new(Workloads[@namespace]);
-        return index;
+        if (_indexes.TryGetValue(@namespace, out var index)) return index;
+        return _indexes[@namespace] = SelectorIndex.OfPods(Workloads[@namespace]);
     }
 
     private static IEnumerable<ClusterProblem> FindInNamespace(

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Leases;
@@ -34,6 +35,7 @@ internal sealed record WatchedKind(ResourceDescriptor Resource, Func<ResourceObj
         Of<DaemonSet>(), Of<Job>(), Of<CronJob>(), Of<Namespace>(), Of<Service>(), Of<EndpointSlice>(),
         Of<PersistentVolumeClaim>(), Of<StorageClass>(), Of<Workflow>(), Of<WorkflowRun>(), Of<IngressView>(),
         Of<VolumeBackup>(), Of<DatabaseServer>(), Of<Lease>() with { Query = new(BuiltInIngress.Namespace) },
+        Of<HorizontalPodAutoscaler>(),
         .. WebhookView.Resources.Select(kind => new WatchedKind(kind, item => new(item, WebhookView.Of(item)))),
         new(Secret.Resource, item => new(item, PluginView.Of(item))) { Query = PluginView.Heads },
     ];
@@ -44,6 +46,10 @@ internal sealed record WatchedKind(ResourceDescriptor Resource, Func<ResourceObj
     /// <summary>Returns whether objects of a kind are neither workloads nor parts of one.</summary>
     public static bool IsSupporting(IResource view) =>
         view is Service or PersistentVolumeClaim or StorageClass or IngressView or WebhookView;
+
+    /// <summary>Returns whether objects of a kind are watched only to detect problems.</summary>
+    public static bool IsHidden(IResource view) =>
+        view is EndpointSlice or PluginView or VolumeBackup or Lease or DatabaseServer or HorizontalPodAutoscaler;
 
     /// <summary>Returns the built-in kinds that a snapshot has, and the first version of each custom kind.</summary>
     public static IEnumerable<WatchedKind> Among(ResourceRegistry kinds) => BuiltIn.Concat(kinds.All

@@ -30,6 +30,15 @@ public sealed record ClusterProblem(
     /// <summary>How long it must last to be posted. Null for the default.</summary>
     internal TimeSpan? Delay { get; init; }
 
+    /// <summary>Whether it is a warning that is never posted, because it may be intended or pass by itself.</summary>
+    internal bool IsNotice { get; private init; }
+
+    /// <summary>Whether it only says that something could not be checked. That never counts as healthy.</summary>
+    internal bool IsUnknown { get; init; }
+
+    /// <summary>Whether it puts all other results in doubt, so that every reader gets it, in every scope.</summary>
+    internal bool ConcernsAll { get; init; }
+
     /// <summary>The name of the app to which <see cref="About"/> belongs, or null.</summary>
     internal string? App { get; init; }
 
@@ -75,7 +84,7 @@ public sealed record ClusterProblem(
     public bool IsQueued => WaitsForCapacity && Tier > ProblemTier.Production && !IsDown;
 
     /// <summary>False if waiting fixes it, and nothing is down meanwhile.</summary>
-    internal bool NeedsFix => !WaitsForCapacity || IsDown;
+    internal bool NeedsFix => !IsNotice && (!WaitsForCapacity || IsDown);
 
     /// <summary>Whether no change to the workload can help, as when its node is lost.</summary>
     public bool IsCausedByNode { get; init; }
@@ -88,6 +97,8 @@ public sealed record ClusterProblem(
 
     /// <summary>The object whose own problem explains this one, or null.</summary>
     public ResourceKey? CausedBy { get; init; }
+
+    internal ClusterProblem AsNotice() => this with { Rank = ProblemRank.Warning, IsNotice = true };
 }
 
 /// <summary>What a problem affects, most important first.</summary>
@@ -112,7 +123,7 @@ public enum ProblemRank
     Waiting,
     AtRisk,
 
-    /// <summary>Something that a survey found, and that does no harm yet.</summary>
+    /// <summary>Something that does no harm yet.</summary>
     Warning,
 }
 

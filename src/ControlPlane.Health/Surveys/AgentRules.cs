@@ -1,4 +1,5 @@
 using ControlPlane.Api.Documents;
+using ControlPlane.Health.Objects;
 using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Surveys;
@@ -23,32 +24,41 @@ internal static class AgentRules
         SurveyRule.OfNodes("pod-network", DoctorCheck.Network, SilentPeers, HasReachedAll),
         SurveyRule.OfNodes("floating-address", DoctorCheck.Network, FloatingAddressRules.Of,
             (node, _) => node.Agent is { Error: null }),
-        SurveyRule.ForDoctorOnly("tunnel-senders", DoctorCheck.Network, DroppedSenders,
-            because: "anyone on the Internet could cause a message"),
-        SurveyRule.ForDoctorOnly("tunnel-mtu", DoctorCheck.Network, FragmentingPaths,
-            because: "pod-network is posted if the fragments are lost"),
+        SurveyRule.OfNodes("tunnel-senders", DoctorCheck.Network, DroppedSenders),
+        SurveyRule.OfNodes("tunnel-mtu", DoctorCheck.Network, FragmentingPaths),
     ];
 
-    private static IEnumerable<Symptom> DroppedSenders(ClusterSurvey survey) =>
-        from node in survey.Nodes
-        let senders = node.Network?.Series("controlplane_tunnel_dropped_sender").Select(one => one.Label).ToList()
-        where senders is [_, ..]
-        select new Symptom($"node {node.Name}", $"dropped tunnel packets from {string.Join(", ", senders)}",
-            "if that is a node, correct its --node-ip; otherwise block UDP port 4789 for it in your firewall");
+    // Anyone on the Internet can cause this, and must not cause a message.
+    private static IEnumerable<Symptom> DroppedSenders(SurveyedNode node, ClusterSurvey survey)
+    {
+        var senders = node.Network?.Series("controlplane_tunnel_dropped_sender").Select(one => one.Label).ToList();
+        if (senders is not [_, ..]) yield break;
+        yield return new($"node {node.Name}", $"dropped tunnel packets from {string.Join(", ", senders)}",
+            "if that is a node, correct its --node-ip; otherwise block UDP port 4789 for it in your firewall")
+        {
+            IsNotice = true,
+        };
+    }
 
-    private static IEnumerable<Symptom> FragmentingPaths(ClusterSurvey survey) =>
-        from node in survey.Nodes
+    // The rule pod-network is posted if the fragments are lost.
+    private static IEnumerable<Symptom> FragmentingPaths(SurveyedNode node, ClusterSurvey survey) =>
         from peer in node.Network?.Series("controlplane_peer_fragmenting") ?? []
         from other in survey.NodesByTunnelAddress[peer.Label]
         select new Symptom($"node {node.Name}", $"sends larger packets than the path to {other.Name} carries whole",
-            "lower the MTU of the link that has its --node-ip to that of the path, and recreate its pods");
+            "lower the MTU of the link that has its --node-ip to that of the path, and recreate its pods")
+        {
+            IsNotice = true,
+        };
 
     private static IEnumerable<Symptom> Down(ClusterSurvey survey) =>
         from node in survey.Nodes
         where !node.IsReady
+        let ready = node.Node.Items("status", "conditions").FirstOrDefault(one => one.Text("type") == "Ready")
+        let cause = ready is null ? ProblemDetector.NeverReported : ready.Text("message")
         select new Symptom($"node {node.Name}", "is not ready",
             $"start its agent and read its log, or run: kubectl delete node {node.Name}")
         {
+            Detail = $"node {node.Name} is not ready: {cause}".TrimEnd(' ', ':'),
             Severity = ProblemSeverity.Outage,
         };
 

@@ -71,6 +71,9 @@ internal sealed class ClusterSurvey(
 
     public SurveyedHold Hold { get; init; }
 
+    /// <summary>Null if they could not be read.</summary>
+    public IReadOnlyList<SurveyedCredential>? Credentials { get; init; }
+
     /// <summary>When the kubeconfig's certificate expires, or null if it has none.</summary>
     public DateTimeOffset? ClientExpires { get; init; }
 

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds;
 
 namespace ControlPlane.Health.Surveys;
 
@@ -14,10 +13,9 @@ internal static class CredentialCheck
     // A binding counts even without its account, which anyone with "edit" can create again.
     private static async Task<IEnumerable<Finding>> FindAsync(IResourceClient client, CancellationToken stop)
     {
-        var resource = KindTable.Served.Get(new("rbac.authorization.k8s.io", "v1", "RoleBinding"));
-        var bindings = await client.ListAsync(resource, new(null, "controlplane.dev/ci-credential"), stop);
+        var bindings = await CredentialRules.ListCiBindingsAsync(client, stop);
         return
-            from binding in bindings.Items
+            from binding in bindings
             from subject in binding.ToDocument().Items("subjects")
             where subject.Text("kind") == "ServiceAccount"
             select new Finding(DoctorCheck.Certificates, IsError: false,

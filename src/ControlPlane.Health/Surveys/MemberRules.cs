@@ -5,10 +5,13 @@ namespace ControlPlane.Health.Surveys;
 /// <summary>The rules about the quorum and its members.</summary>
 internal static class MemberRules
 {
-    private const string NeedsLeader = "only the leader posts";
+    private const string NeedsLeader = "ServerProblems reports it, and each server posts it";
+    private const string AddServers = "for production, run 3 or 5 servers: add hosts with `controlplane setup --join`, "
+        + "or by hand with `controlplane member add`";
+
     private const string IsPostedAtOnce = "ServerProblems reports it without waiting for a survey";
 
-    private static readonly TimeSpan RestartTime = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan RestartTime = TimeSpan.FromMinutes(10), ReplacementTime = TimeSpan.FromHours(1);
 
     public static SurveyRule[] All { get; } =
     [
@@ -16,8 +19,9 @@ internal static class MemberRules
         SurveyRule.ForDoctorOnly("agents-not-checked", DoctorCheck.Network, AgentsNotChecked, because: NeedsLeader),
         SurveyRule.ForDoctorOnly("server-down", DoctorCheck.Quorum, Down, because: IsPostedAtOnce),
         SurveyRule.ForDoctorOnly("server-disk-full", DoctorCheck.Disks, DiskFull, because: IsPostedAtOnce),
-        SurveyRule.ForDoctorOnly("voter-count", DoctorCheck.Quorum, VoterCount,
-            because: "the administrator chose the number of servers"),
+        SurveyRule.ForDoctorOnly("single-server", DoctorCheck.Quorum, SingleServer,
+            because: "the administrator chose to run only one"),
+        new("voter-count", DoctorCheck.Quorum, EvenVoters, (_, _) => true),
         SurveyRule.OfServers("server-api", DoctorCheck.Quorum, NotChecked),
     ];
 
@@ -60,16 +64,20 @@ internal static class MemberRules
             Severity = ProblemSeverity.Outage,
         };
 
-    private static IEnumerable<Symptom> VoterCount(ClusterSurvey survey)
+    private static IEnumerable<Symptom> SingleServer(ClusterSurvey survey) =>
+        VoterCountOf(survey) == 1 ? [new("a single server", "tolerates no failure", AddServers)] : [];
+
+    private static IEnumerable<Symptom> EvenVoters(ClusterSurvey survey)
     {
-        const string Remedy = "for production, run 3 or 5 servers: add hosts with `controlplane setup --join`, "
-            + "or by hand with `controlplane member add`";
-        var voters = survey.Members.Count(member => !member.IsLearner);
-        if (survey.UsesExternalEtcd) yield break;
-        if (voters == 1) yield return new("a single server", "tolerates no failure", Remedy);
-        if (voters % 2 != 0) yield break;
-        yield return new($"{voters} servers", $"tolerate no more failures than {voters - 1}", Remedy);
+        if (VoterCountOf(survey) is not { } voters || voters % 2 != 0) yield break;
+        yield return new($"{voters} servers", $"tolerate no more failures than {voters - 1}", AddServers)
+        {
+            Delay = ReplacementTime,
+        };
     }
+
+    private static int? VoterCountOf(ClusterSurvey survey) =>
+        survey.UsesExternalEtcd ? null : survey.Members.Count(member => !member.IsLearner);
 
     private static IEnumerable<Symptom> NotChecked(ClusterSurvey survey)
     {

@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using ControlPlane.Api.Errors;
 using ControlPlane.Client.Http;
 using ControlPlane.Health.Problems;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Health.Surveys;
 
@@ -21,22 +22,55 @@ internal sealed class SurveyMonitor(Func<CancellationToken, Task<ClusterSurvey>>
     // Caps that pause. In a small cluster, a slow survey is caused by a host that does not respond.
     private static readonly TimeSpan CooldownPerNodeMax = TimeSpan.FromSeconds(1);
 
+    // Bounds the surveys that frequent questions cause.
+    private static readonly TimeSpan CooldownMin = TimeSpan.FromSeconds(1);
+
+    // A first survey that takes longer is reported as unfinished.
+    private static readonly TimeSpan UsualDuration = TimeSpan.FromSeconds(2);
+
     // One pending request stands for all.
     private readonly Channel<bool> _requests = Channel.CreateBounded<bool>(1);
+    private readonly Lock _lock = new();
+    private TaskCompletionSource _asked = NewSignal();
+    private TaskCompletionSource _published = NewSignal();
     private volatile HealthReport? _latest;
-    private volatile ClusterProblem[] _confirmed = [];
+    private TimeSpan? _startedAt;
+    private TimeSpan _currentUntil;
     private int _nodeCount;
 
     /// <summary>A new instance for each survey. Null until one that was requested recently has ended.</summary>
     public HealthReport? Latest => _latest;
 
-    /// <summary>
-    /// The problems to show. One with a <see cref="ClusterProblem.Delay"/> is normal for a moment, as after a restart,
-    /// so it is included only once two surveys have found it.
-    /// </summary>
-    public IReadOnlyList<ClusterProblem> Confirmed => _confirmed;
+    /// <summary>The problems to show, or the one that says that they are not known yet.</summary>
+    public IReadOnlyList<ClusterProblem> Problems
+    {
+        get
+        {
+            lock (_lock)
+            {
+                if (_latest is { } report) return report.Problems;
+                return time.GetUptime() - _startedAt > UsualDuration ? [SurveyRules.Unfinished(time.GetUtcNow())] : [];
+            }
+        }
+    }
 
+    /// <summary>Keeps the surveys going. The result can be as old as <see cref="Interval"/>.</summary>
     public void Request() => _requests.Writer.TryWrite(true);
+
+    /// <summary>Completes once there is a survey as recent as the cluster's size allows, or after a timeout.</summary>
+    public async Task RefreshAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        Task published;
+        lock (_lock)
+        {
+            if (_latest is not null && time.GetUptime() < _currentUntil) return;
+            published = _published.Task;
+            if (_startedAt is null) Request();
+            _asked.TrySetResult();
+        }
+
+        await WaitAsync(published, timeout, cancellationToken);
+    }
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -44,28 +78,50 @@ internal sealed class SurveyMonitor(Func<CancellationToken, Task<ClusterSurvey>>
         {
             if (!_requests.Reader.TryRead(out _))
             {
-                _confirmed = [];
                 _latest = null;
                 await _requests.Reader.ReadAsync(stop);
             }
 
-            var started = time.GetTimestamp();
+            var started = time.GetUptime();
+            lock (_lock) _startedAt = started;
             var report = await SurveyAsync(stop);
-            TimeSpan[] cooldowns = [CooldownFactor * time.GetElapsedTime(started), _nodeCount * CooldownPerNodeMax];
-            var cooldown = cooldowns.Min();
-            var interval = Publish(report) ? ConfirmationInterval : Interval;
-            await Task.Delay(interval > cooldown ? interval : cooldown, time, stop);
+            TimeSpan[] bounds = [CooldownFactor * (time.GetUptime() - started), _nodeCount * CooldownPerNodeMax];
+            var cooldown = bounds.Min() > CooldownMin ? bounds.Min() : CooldownMin;
+            var interval = HasNewProblem(report) ? ConfirmationInterval : Interval;
+            await WaitAsync(Publish(report, cooldown), interval > cooldown ? interval : cooldown, stop);
         }
     }
 
-    // Returns whether a problem is new. The others keep the time at which they were first found.
-    private bool Publish(HealthReport report)
+    private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private async Task WaitAsync(Task signal, TimeSpan timeout, CancellationToken stop)
     {
-        var since = (_latest?.Problems ?? []).ToDictionary(problem => problem.Id, problem => problem.Since);
-        var dated = report.Problems.Select(one => one with { Since = since.GetValueOrDefault(one.Id, one.Since) });
-        _confirmed = [.. dated.Where(problem => problem.Delay is null || since.ContainsKey(problem.Id))];
-        _latest = report with { Problems = [.. dated] };
-        return report.Problems.Any(problem => !since.ContainsKey(problem.Id));
+        await signal.WaitAsync(timeout, time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        stop.ThrowIfCancellationRequested();
+    }
+
+    private bool HasNewProblem(HealthReport report) =>
+        report.Problems.ExceptBy((_latest?.Problems ?? []).Select(one => one.Id), one => one.Id).Any();
+
+    // Returns the task that completes when the next survey is wanted early.
+    private Task Publish(HealthReport report, TimeSpan cooldown)
+    {
+        var earlier = _latest?.Problems.ToDictionary(problem => problem.Id);
+        lock (_lock)
+        {
+            _latest = report with { Problems = [.. report.Problems.Select(Dated)] };
+            _startedAt = null;
+            _currentUntil = time.GetUptime() + cooldown;
+            _published.SetResult();
+            _published = NewSignal();
+            _asked = NewSignal();
+            return _asked.Task;
+        }
+
+        // Nothing tells for how long the problems of a first survey have lasted.
+        ClusterProblem Dated(ClusterProblem problem) => earlier?.GetValueOrDefault(problem.Id) is { } known
+            ? problem with { Since = known.Since, IsStartUnknown = known.IsStartUnknown }
+            : problem with { IsStartUnknown = earlier is null };
     }
 
     private async Task<HealthReport> SurveyAsync(CancellationToken stop)

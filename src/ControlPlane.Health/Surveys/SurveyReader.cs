@@ -33,6 +33,7 @@ internal static class SurveyReader
 
         // The node proxy and the hold need a quorum.
         var hold = new SurveyedHold(IsHeld: false, "there is no leader");
+        List<SurveyedCredential>? credentials = null;
         if (servers.Any(server => server.Metrics is { HasLeader: true }))
         {
             var parallel = new ParallelOptions
@@ -43,6 +44,7 @@ internal static class SurveyReader
             await Parallel.ForAsync(0, nodes.Length, parallel,
                 async (index, stop) => nodes[index] = await ReadAgentAsync(api, nodes[index], stop));
             hold = await ReadHoldAsync(api, cancellationToken);
+            credentials = await CredentialRules.ReadAsync(new HttpResourceClient(api), cancellationToken);
         }
 
         List<SurveyedMember> members = [.. listing.Items("members").Select(MemberOf)];
@@ -52,6 +54,7 @@ internal static class SurveyReader
             LostBlobs = listing.Number("lostBlobs"),
             LostImages = listing.TextOrNull("lostImages"),
             Hold = hold,
+            Credentials = credentials,
             ClientExpires = api.Config.ClientCertificate?.Invoke().NotAfter,
         };
 

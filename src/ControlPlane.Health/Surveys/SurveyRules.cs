@@ -15,7 +15,7 @@ internal static class SurveyRules
     public static IReadOnlyList<SurveyRule> All { get; } =
     [
         .. MemberRules.All, .. AgentRules.All, .. HostRules.All, .. StoreRules.All, .. CertificateRules.All,
-        .. ImageRules.All, .. BackupRules.All, .. StorageRules.All, .. ConfigurationRules.All,
+        .. ImageRules.All, .. BackupRules.All, .. StorageRules.All, .. ConfigurationRules.All, .. CredentialRules.All,
     ];
 
     /// <summary>Returns the name of the rule in a problem's ID, which is <c>RULE</c> or <c>RULE:KEY</c>.</summary>
@@ -53,7 +53,14 @@ internal static class SurveyRules
             Detail = $"the survey failed: {error}",
             Delay = FailureDelay,
         };
-        return new([ProblemOf(FailureId, symptom, now)], _ => false);
+        return new([ProblemOf(FailureId, symptom, now) with { IsUnknown = true }], _ => false);
+    }
+
+    /// <summary>Returns what stands for the problems of a survey that has not ended yet.</summary>
+    public static ClusterProblem Unfinished(DateTimeOffset now)
+    {
+        var symptom = new Symptom("the cluster's health", "is still being checked", "ask again, or run doctor");
+        return ProblemOf(FailureId, symptom, now) with { IsUnknown = true, IsStartUnknown = true };
     }
 
     private static ClusterProblem ProblemOf(string rule, Symptom symptom, DateTimeOffset now)
@@ -67,11 +74,13 @@ internal static class SurveyRules
         };
         var found = symptom.Detail is { } detail ? $"Found: {detail.TrimEnd('.')}. " : "";
         var about = new ResourceKey(Node.Resource, null, $"survey/{id}");
-        return new(about, rank, symptom.What, $"{found}Fix: {symptom.Remedy}", null, "controlplane doctor", now)
+        var reason = $"{found}Fix: {symptom.Remedy}";
+        var problem = new ClusterProblem(about, rank, symptom.What, reason, null, "controlplane doctor", now)
         {
             SurveyId = id,
             Subject = symptom.Subject,
             Delay = symptom.Delay,
         };
+        return symptom.IsNotice ? problem.AsNotice() : problem;
     }
 }

@@ -19,6 +19,9 @@ internal sealed record Symptom(string Subject, string What, string Remedy)
     /// <summary>How long it must last to be posted, like an alert's <c>for</c>. Null for the default.</summary>
     public TimeSpan? Delay { get; init; }
 
+    /// <inheritdoc cref="ClusterProblem.IsNotice"/>
+    public bool IsNotice { get; init; }
+
     public static ProblemSeverity ErrorIf(bool isError) => isError ? ProblemSeverity.Error : ProblemSeverity.Warning;
 
     public Finding ToFinding(DoctorCheck check) =>

@@ -2,6 +2,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.Health.Objects;
+using ControlPlane.Health.Problems;
 using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
@@ -12,11 +13,13 @@ internal sealed class ProblemSource(
     ApiServerHost api, IServerHealth server, SurveyMonitor surveys, TaskSupervisor tasks)
 {
     // Some problems begin or end by the passing of time, without a change to any object.
-    private static readonly TimeSpan SnapshotAgeMax = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan SnapshotAgeMax = TimeSpan.FromSeconds(2);
 
-    // A host that does not respond delays the survey, and must not delay the other problems as much.
-    private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(3);
-    private static readonly TimeSpan SurveyPollInterval = TimeSpan.FromMilliseconds(100);
+    // A host that does not respond delays the survey by ten seconds or more. A known outage must not wait for that.
+    private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan SurveyTimeoutInOutage = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan ListPollInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly Lazy<ClusterWatch> _watch = new(() =>
     {
@@ -32,25 +35,29 @@ internal sealed class ProblemSource(
     {
         var user = new DashboardUser(api, caller);
         var view = new VisibleProblems(user);
+        var isFirst = true;
         return async (@namespace, about, cancellationToken) =>
         {
-            await Watch.WhenListedAsync(cancellationToken);
-            if (user.IsAdministrator && @namespace is null && about is null) await SurveyAsync(cancellationToken);
+            // Without a quorum nothing can be listed, and the report says so.
+            await Poll.UntilAsync(() => Task.FromResult(Watch.IsListed || api.StaleReason is not null),
+                ListPollInterval, Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken);
+            if (user.IsAdministrator && @namespace is null && about is null)
+            {
+                if (isFirst) await RefreshSurveyAsync(cancellationToken);
+                else surveys.Request();
+            }
+
+            isFirst = false;
+            Watch.ReadServer();
             return view.Of(Watch.Snapshot(SnapshotAgeMax), @namespace, about);
         };
     }
 
-    private Task<bool> SurveyAsync(CancellationToken cancellationToken)
+    private Task RefreshSurveyAsync(CancellationToken cancellationToken)
     {
-        surveys.Request();
-        return Poll.UntilAsync(() => Task.FromResult(HasSurvey()),
-            SurveyPollInterval, SurveyTimeout, TimeProvider.System, cancellationToken);
-    }
-
-    private bool HasSurvey()
-    {
-        if (surveys.Latest is null) return false;
-        var included = Watch.Snapshot().UnwatchedProblems.Select(problem => problem.Id);
-        return !surveys.Confirmed.ExceptBy(included, problem => problem.Id).Any();
+        Watch.ReadServer();
+        var problems = Watch.Snapshot(SnapshotAgeMax).Problems;
+        var isOutage = problems.Any(problem => problem is { Rank: <= ProblemRank.WritesRejected, SurveyId: null });
+        return surveys.RefreshAsync(isOutage ? SurveyTimeoutInOutage : SurveyTimeout, cancellationToken);
     }
 }

@@ -34,8 +34,9 @@ internal sealed class ServerAccess(
         new FailingWebhook(
             failure.Id.Configuration, failure.Id.Revision, failure.Id.Name, failure.Cause, failure.Since));
 
-    public IEnumerable<ClusterProblem> Problems =>
-        store.Members.Select(ProblemOf).Append(BackupProblem()).OfType<ClusterProblem>().Concat(surveys.Confirmed);
+    public IEnumerable<ClusterProblem> Problems => store.Members.Select(ProblemOf)
+        .Prepend(ServerProblems.OfSelf(api.StaleReason, TimeProvider.System.GetUtcNow())).Append(BackupProblem())
+        .OfType<ClusterProblem>().Concat(surveys.Problems);
 
     public void RequestSurvey() => surveys.Request();
 

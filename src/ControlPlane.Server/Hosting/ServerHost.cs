@@ -1,9 +1,11 @@
 using System.Diagnostics;
+using System.Text.Json;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Apps.Locking;
@@ -90,7 +92,7 @@ internal sealed class ServerHost : IAsyncDisposable
         _problems = new(api, _access, surveys, _tasks);
         StartGcTasks();
         _backups.Start(_tasks);
-        _tasks.Run("health-survey", surveys.RunAsync);
+        StartHealthTasks(settings.Name, surveys, log);
         _tasks.Every("suspect-pings", SuspectList.RefuteInterval, stopping => SuspectList.RefuteAsync(
             api.FindLocally(SuspectList.Key), api.Pings, api.Client, TimeProvider.System, stopping));
         _tasks.RunCritical("leader", new LeaderRunner(opened.Store, LeadAsync, log).RunAsync);
@@ -201,6 +203,17 @@ internal sealed class ServerHost : IAsyncDisposable
         await await Task.WhenAny(
             cancelled.Task, _opened.Expelled, _tasks.WhenFailed, _api.WhenFailed, _etcd?.WhenFailed ?? cancelled.Task);
         ThrowIfExpelled();
+    }
+
+    private void StartHealthTasks(string name, SurveyMonitor surveys, ConsoleLog log)
+    {
+        _tasks.Run("health-survey", surveys.RunAsync);
+        var quorum = new QuorumNotifier(
+            name, () => _opened.Store.Leadership.Leader is not null, FindTarget, TimeProvider.System, log);
+        _tasks.Every("quorum-notifications", QuorumNotifier.Interval, quorum.CheckAsync);
+
+        NotificationTarget? FindTarget() => _backups.Configuration.IsHeld() ? null
+            : NotificationTarget.Of(_api.FindLocally(NotificationTarget.Key)?.Deserialize(Secret.TypeInfo));
     }
 
     private void StartGcTasks()

@@ -19,7 +19,7 @@ internal sealed class VisibleProblems(IDashboardUser user)
         var cluster = _visible.Of(whole);
         var problems = about is { } key ? Concerning(cluster, key)
             : cluster.Problems.Where(problem => @namespace is null || NamespaceOf(problem) == @namespace);
-        return new([.. problems.Select(Report)]);
+        return new([.. cluster.Problems.Where(problem => problem.ConcernsAll).Union(problems).Select(Report)]);
     }
 
     // Those of the object, of the workload that it is a part of and of its children, and what causes them.
@@ -51,6 +51,7 @@ internal sealed class VisibleProblems(IDashboardUser user)
     private static string SeverityOf(ClusterProblem problem) => problem switch
     {
         { IsQueued: true } => ReportedProblem.Queued,
+        { IsUnknown: true } => ReportedProblem.Unknown,
         { Severity: ProblemSeverity.Outage } => ReportedProblem.Outage,
         { Severity: ProblemSeverity.Warning } => ReportedProblem.Warning,
         _ => ReportedProblem.Error,

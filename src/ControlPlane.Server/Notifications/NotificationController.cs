@@ -1,6 +1,5 @@
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
-using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Health.Objects;
@@ -37,10 +36,10 @@ internal sealed class NotificationController(
     private async Task ServeTargetAsync(CancellationToken stop)
     {
         if (FindTarget() is not { } target) return;
-        var trust = ClientTls.Of(new() { Servers = [target.Url] });
-        using var http = new HttpMessageInvoker(HttpHandlers.Create(trust, HttpHandlers.ProxyFor(target.Url)));
-        var notifier = await Notifier.ResumeAsync(target, context.Client, http, context.Time, context.Logger, stop);
-
+        using var webhook = OutboundUrl.At(target.Url, context.Time);
+        using var heartbeat = target.Heartbeat is { } url ? OutboundUrl.At(url, context.Time) : null;
+        var notifier = await Notifier.ResumeAsync(target, context.Client, webhook, context.Time, context.Logger, stop);
+        notifier.Heartbeat = heartbeat;
         await using var watches = new TaskSupervisor(context.Logger, context.Time);
         var cluster = new ClusterWatch(context.Client, kinds, server, context.Time, watches);
         await cluster.WhenListedAsync(stop);

@@ -19,11 +19,15 @@ internal sealed record NotificationTarget(Uri Url, string Name, string Id)
     public const string NameKey = "name";
     public const string NonceKey = "nonce";
     public const string DashboardKey = "dashboardUrl";
+    public const string HeartbeatKey = "heartbeatUrl";
 
     public static ResourceKey Key { get; } = new(Secret.Resource, "kube-system", "controlplane-notifications");
 
     /// <summary>Where users open the dashboard, or null for messages without links.</summary>
     public Uri? Dashboard { get; init; }
+
+    /// <summary>The URL of an outside monitor that expects regular requests, or null.</summary>
+    public Uri? Heartbeat { get; init; }
 
     /// <summary>Returns null unless the text is an HTTP or HTTPS URL.</summary>
     public static Uri? ParseUrl(string text) =>
@@ -37,6 +41,7 @@ internal sealed record NotificationTarget(Uri Url, string Name, string Id)
         return new(url, Read(NameKey), Convert.ToHexStringLower(hash.AsSpan(0, 8)))
         {
             Dashboard = ParseUrl(Read(DashboardKey)),
+            Heartbeat = ParseUrl(Read(HeartbeatKey)),
         };
 
         string Read(string key) => Encoding.UTF8.GetString(secret?.Data?.GetValueOrDefault(key) ?? []);
@@ -53,6 +58,11 @@ internal static class NotificationStatus
     public const string PostedKey = "lastPostTime";
 
     public const string ErrorKey = "lastError";
+
+    /// <summary>The error of the last heartbeat, or <see cref="HeartbeatAccepted"/>. Empty if none was sent.</summary>
+    public const string HeartbeatKey = "heartbeat";
+
+    public const string HeartbeatAccepted = "accepted";
 
     /// <summary>The announced problems that have not ended and that release 0.4 finds too, one on each line.</summary>
     public const string OpenKey = "open";

@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
@@ -18,18 +17,17 @@ internal sealed class Notifier
     public static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(30);
 
     public static readonly TimeSpan ReminderInterval = TimeSpan.FromDays(7);
+    public static readonly TimeSpan HeartbeatInterval = TimeSpan.FromMinutes(1);
 
     // Not the manager of release 0.4, whose next write would then delete the keys that it does not know.
     private const string FieldManager = "controlplane-notifier";
-
-    private static readonly TimeSpan PostTimeout = TimeSpan.FromSeconds(10);
 
     // How long it takes at most until the end of a silence has an effect. A new one is read before every post.
     private static readonly TimeSpan SilencesAgeMax = TimeSpan.FromSeconds(5);
 
     private readonly NotificationTarget _target;
     private readonly IResourceClient _client;
-    private readonly HttpMessageInvoker _http;
+    private readonly OutboundUrl _webhook;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly ProblemTracker _objects;
@@ -41,15 +39,17 @@ internal sealed class Notifier
     private string _postedAt;
     private string _error = "";
     private long? _failedAt;
+    private long? _heartbeatAt;
+    private string _heartbeatResult = "";
     private bool _isRecorded = true;
 
     private Notifier(
         NotificationTarget target, IReadOnlyDictionary<string, string>? status, IResourceClient client,
-        HttpMessageInvoker http, TimeProvider time, ILogger logger)
+        OutboundUrl webhook, TimeProvider time, ILogger logger)
     {
         _target = target;
         _client = client;
-        _http = http;
+        _webhook = webhook;
         _time = time;
         _logger = logger;
         _postedAt = status?.GetValueOrDefault(NotificationStatus.PostedKey) ?? "";
@@ -60,16 +60,19 @@ internal sealed class Notifier
         _surveys = new(open[true], time);
     }
 
+    /// <summary>Is requested every minute, so that an outside monitor notices when that stops. Null for none.</summary>
+    public OutboundUrl? Heartbeat { get; set; }
+
     private IEnumerable<Announcement> Open => _objects.Open.Concat(_surveys.Open);
 
     /// <summary>Continues where the last leader stopped. A new target has been told nothing.</summary>
     public static async Task<Notifier> ResumeAsync(
-        NotificationTarget target, IResourceClient client, HttpMessageInvoker http, TimeProvider time, ILogger logger,
+        NotificationTarget target, IResourceClient client, OutboundUrl webhook, TimeProvider time, ILogger logger,
         CancellationToken stop)
     {
         var status = (await client.FindAsync<ConfigMap>(NotificationStatus.Key, stop))?.Data;
         var isSameTarget = status?.GetValueOrDefault(NotificationStatus.TargetKey) == target.Id;
-        return new(target, isSameTarget ? status : null, client, http, time, logger);
+        return new(target, isSameTarget ? status : null, client, webhook, time, logger);
     }
 
     /// <summary>Posts what has changed, in one message. Call it every few seconds.</summary>
@@ -90,6 +93,7 @@ internal sealed class Notifier
             else if (await PostChangesAsync(stop)) await RemindAsync(stop);
         }
 
+        await SendHeartbeatAsync(stop);
         if (!_isRecorded) await RecordAsync(stop);
     }
 
@@ -158,7 +162,7 @@ internal sealed class Notifier
 
     private async Task<bool> TryPostAsync(JsonObject message, CancellationToken stop)
     {
-        var error = await PostAsync(message, stop);
+        var error = await _webhook.PostAsync(message, stop);
         _isRecorded = false;
         if (error is null)
         {
@@ -174,27 +178,15 @@ internal sealed class Notifier
         return false;
     }
 
-    // Returns the error, or null. It names only the host, because the URL's path is a credential.
-    private async Task<string?> PostAsync(JsonObject message, CancellationToken stop)
+    // Withheld while posting fails, so that the monitor also notices a broken webhook.
+    private async Task SendHeartbeatAsync(CancellationToken stop)
     {
-        var host = _target.Url.Authority;
-        using var timeout = new CancellationTokenSource(PostTimeout, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
-        using var request = new HttpRequestMessage(HttpMethod.Post, _target.Url);
-        request.Content = new StringContent(message.ToJsonString(), Encoding.UTF8, "application/json");
-        try
-        {
-            using var response = await _http.SendAsync(request, either.Token);
-            return response.IsSuccessStatusCode ? null : $"{host} responded with {(int)response.StatusCode}";
-        }
-        catch (HttpRequestException failure)
-        {
-            return $"cannot reach {host}: {failure.GetBaseException().Message}";
-        }
-        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
-        {
-            return $"{host} did not respond within {PostTimeout.TotalSeconds} s";
-        }
+        var isDue = _heartbeatAt is not { } last || _time.GetElapsedTime(last) >= HeartbeatInterval;
+        if (Heartbeat is null || !isDue || _failedAt is not null) return;
+        _heartbeatAt = _time.GetTimestamp();
+        var result = await Heartbeat.GetAsync(stop) ?? NotificationStatus.HeartbeatAccepted;
+        if (result != _heartbeatResult) _isRecorded = false;
+        _heartbeatResult = result;
     }
 
     private async Task RecordAsync(CancellationToken stop)
@@ -205,6 +197,7 @@ internal sealed class Notifier
             [NotificationStatus.TargetKey] = _target.Id,
             [NotificationStatus.PostedKey] = _postedAt,
             [NotificationStatus.ErrorKey] = _error,
+            [NotificationStatus.HeartbeatKey] = _heartbeatResult,
             [NotificationStatus.OpenKey] = string.Join('\n', lines[true]),
             [NotificationStatus.OtherTargetKey] = _target.Id,
             [NotificationStatus.OtherOpenKey] = string.Join('\n', lines[false]),

@@ -79,7 +79,7 @@ internal sealed class ProblemTracker(IEnumerable<Announcement> open, TimeProvide
             var delay = problem.Delay ?? BeginDelay;
             if (_open.TryGetValue(id, out var known))
             {
-                if (problem.Severity > known.Severity && HasLasted(sightings.SeveritySince, delay)) begun.Add(problem);
+                if (IsWorse(problem, known) && HasLasted(sightings.SeveritySince, delay)) begun.Add(problem);
                 continue;
             }
 
@@ -104,8 +104,13 @@ internal sealed class ProblemTracker(IEnumerable<Announcement> open, TimeProvide
         _ended.Clear();
     }
 
-    // Consequences of another problem and queued pods are not posted, but they do keep a posted problem open.
-    private static bool IsNews(ClusterProblem problem) => problem.CausedBy is null && !problem.IsQueued;
+    // Consequences of another problem, queued pods and notices are not posted, but they do keep a posted problem open.
+    private static bool IsNews(ClusterProblem problem) =>
+        problem is { CausedBy: null, IsQueued: false, IsNotice: false };
+
+    // A Job that could still have recovered has now failed for good.
+    private static bool IsWorse(ClusterProblem problem, Announcement known) => problem.Severity > known.Severity
+        || (problem.Rank == ProblemRank.JobFailed && !known.Summary.EndsWith(problem.What, StringComparison.Ordinal));
 
     // Failed Jobs stay until somebody deletes them, and must hide neither an outage nor a group's first problem.
     private static bool HasRoom(ClusterProblem problem, int inGroup, int inAll)

@@ -16,6 +16,15 @@ internal static class SlackMessage
     public static JsonObject Greeting(string cluster) =>
         Of(cluster, ["Notifications are on. Each problem is posted when it begins and when it ends."]);
 
+    public static JsonObject NoLeader(string cluster, string server) => Of(cluster,
+    [
+        $"Down: server/{server} has no leader. The cluster has lost its quorum, or this server is cut off from the "
+            + "others. Next: controlplane doctor",
+    ]);
+
+    public static JsonObject LeaderReturned(string cluster, string server) =>
+        Of(cluster, [$"Resolved: server/{server} has no leader."]);
+
     public static JsonObject Of(string cluster, ProblemChanges changes, Uri? dashboard)
     {
         var lines = changes.Begun.Take(ProblemsShownMax).Select(problem => LineOf(problem, dashboard)).ToList();

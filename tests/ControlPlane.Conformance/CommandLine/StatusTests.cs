@@ -27,6 +27,19 @@ public sealed class StatusTests(DevServer server) : IClassFixture<DevServer>
     }
 
     [SlowFact]
+    public async Task A_Deployment_that_is_ready_only_between_its_crashes_is_never_reported_as_ready()
+    {
+        const string Manifest = """
+            {apiVersion: apps/v1, kind: Deployment, metadata: {name: brief}, spec: {selector: {matchLabels: {a: c}},
+             template: {metadata: {labels: {a: c}}, spec: {containers: [
+              {name: c, image: none, command: [sh, -c, 'sleep 1; exit 3']}]}}}}
+            """;
+        var applied = await RunAsync(1, Manifest, "apply", "-", "--wait", "--timeout", "8s");
+        Assert.DoesNotContain("is ready", applied.Output);
+        await RunAsync(0, Manifest, "delete", "-f", "-");
+    }
+
+    [SlowFact]
     public async Task The_end_of_a_Job_is_seen_although_it_is_deleted_at_once()
     {
         const string Manifest = """

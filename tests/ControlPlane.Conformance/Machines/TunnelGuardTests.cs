@@ -32,6 +32,7 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
         _second = await StartPodAsync(2);
         await UntilAsync(2, InPod(Fetch(_first)), Marker);
 
+        await FindOutageAtOnceAsync();
         await AssertGuardedAsync();
         await UntilAsync(1, Doctor, @"node host-1 dropped tunnel packets from .*198\.51\.100\.3");
         await AssertPrivateAsync();
@@ -76,6 +77,17 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
             """);
         await UntilAsync(2, InPod(Fetch(_first)), Marker);
         Assert.Contains("10.0.0.22", await Hosts.OkAsync(1, "cat /var/lib/controlplane/agent/*/tunnel-aliases.json"));
+    }
+
+    // Nobody has asked the server before, so it has taken no survey.
+    private async Task FindOutageAtOnceAsync()
+    {
+        await Hosts.OkAsync(2, "nft 'add table inet cut; "
+            + "add chain inet cut in { type filter hook input priority -9; }; "
+            + "add rule inet cut in udp dport 4789 drop'");
+        var status = await Hosts.OkAsync(1, $"{Admin}controlplane status --check; echo exit $?");
+        Assert.Matches("(?s)outage: node host-1 does not reach host-2 on the pod network.*exit 1", status);
+        await Hosts.OkAsync(2, "nft delete table inet cut");
     }
 
     private async Task FindFragmentsAsync()

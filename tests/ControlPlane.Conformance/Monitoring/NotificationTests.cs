@@ -32,4 +32,26 @@ public sealed class NotificationTests
         Assert.Equal(1, inbox.Text.AsSpan().Count(NoBackups));
         Assert.Contains("has no backup schedule (ID: backup)", await cluster.OkAsync("s1", "notify", "status"));
     }
+
+    [SlowFact]
+    public async Task A_lost_quorum_fails_the_first_check_and_is_posted_by_a_server_without_a_leader()
+    {
+        using var scratch = new Scratch();
+        await using var inbox = await WebhookInbox.StartAsync(IPAddress.Loopback);
+        await using var cluster = await Operator.LaunchAsync(scratch, 2);
+        string[] members = ["--initial-cluster", cluster.List("s1", "s2")];
+        await Task.WhenAll(cluster.StartAsync("s1", members), cluster.StartAsync("s2", members));
+        await cluster.OkAsync("s1", "notify", "set", inbox.Url, "--heartbeat-url", $"{inbox.Url}/beat");
+        Assert.Contains("GET /beat", inbox.Text);
+
+        await cluster.StopAsync("s2");
+        await Eventually.UntilAsync(() => inbox.Text.Contains("Down: server/s1 has no leader"), () => inbox.Text);
+        await using var status = await cluster.LaunchAsync("s1", "status", "--check");
+        Assert.Equal(1, await status.WaitForExitAsync());
+        Assert.Matches("outage: this server is not current\n.*it has no quorum", status.Output);
+        Assert.Contains("server/s2 is unreachable", status.Output);
+
+        await cluster.StartAsync("s2", members);
+        await Eventually.UntilAsync(() => inbox.Text.Contains("Resolved: server/s1 has no leader"), () => inbox.Text);
+    }
 }

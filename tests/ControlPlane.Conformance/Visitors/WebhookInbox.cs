@@ -18,7 +18,9 @@ internal sealed class WebhookInbox : IAsyncDisposable
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(address, 0));
         _server = builder.Build();
-        _server.Run(async context => _messages.Enqueue((await JsonNode.ParseAsync(context.Request.Body)).Text("text")));
+        _server.Run(async context => _messages.Enqueue(context.Request.Method == "GET"
+            ? $"GET {context.Request.Path}"
+            : (await JsonNode.ParseAsync(context.Request.Body)).Text("text")));
     }
 
     public string Url => _server.Urls.Single();

@@ -190,7 +190,7 @@ public sealed class ProblemKindsTests
             $"{OwnedBy(set)}, {metadata}");
         Add("Event", "ns/start",
             $"type: Warning, reason: Unhealthy, message: refused, involvedObject: {{uid: {pod.Uid}}}");
-        Assert.Equal("Its pod is on node n, which is not ready.", Database().Reason);
+        Assert.StartsWith("Its pod is on node n, which is not ready.", Database().Reason);
 
         Add("Event", "ns/advice",
             $"type: Warning, reason: VolumeNodeLost, message: restore it, involvedObject: {{uid: {pod.Uid}}}");

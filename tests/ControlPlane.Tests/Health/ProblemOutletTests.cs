@@ -39,12 +39,12 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
 
     private static readonly Dictionary<string, Case> Cases = new()
     {
-        ["pod"] = new(Team, "ErrImagePull: no busybx", items => AddWaitingPod(items, "no busybx")),
+        [nameof(WorkloadProblems)] = new(Team, "ErrImagePull: no busybx", items => AddWaitingPod(items, "no busybx")),
         ["job"] = new(Team, "no more tries", items =>
             items.Add("Job", "ns/j", "status: {conditions: [{type: Failed, status: 'True', message: no more tries}]}")),
         ["quota"] = new(Team, "exceeded quota", items => items.Add("Deployment", "ns/d",
             "status: {conditions: [{type: ReplicaFailure, status: 'True', message: exceeded quota}]}")),
-        ["custom"] = new(Team, "NoDisk", items =>
+        [nameof(CustomProblems)] = new(Team, "NoDisk", items =>
             items.Add("ConfigMap", "ns/c", "status: {conditions: [{type: Ready, status: 'False', reason: NoDisk}]}")),
         ["node"] = new(Admin, "no heartbeat", items =>
             items.Add("Node", "n", "status: {conditions: [{type: Ready, status: Unknown, message: no heartbeat}]}")),
@@ -66,6 +66,16 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
                 "annotations: {nginx.ingress.kubernetes.io/whitelist-source-range: 10.0.0.0/8}");
             AddWarning(items, ingress, IngressPolicy.NotEnforcedReason, "an old proxy");
         }),
+        [nameof(WarningProblems)] = new(Team, "Service web is missing", items => AddWarning(
+            items, items.Add("Ingress", "ns/i", "spec: {}"), "InvalidBackend", "Service web is missing")),
+        [nameof(PortProblems)] = new(Team, "its pods declare 8080", items =>
+        {
+            const string Spec = "spec: {containers: [{ports: [{containerPort: 8080}]}]}";
+            items.Add("Pod", "ns/p", $"{Spec}, status: {{{Ready}}}", "labels: {app: web}");
+            items.Add("Service", "ns/s", "spec: {selector: {app: web}, ports: [{port: 80, targetPort: 80}]}");
+        }),
+        [nameof(AutoscalerProblems)] = new(Team, "no metrics", items => items.Add("HorizontalPodAutoscaler", "ns/h",
+            "status: {conditions: [{type: ScalingActive, status: 'False', message: no metrics}]}")),
         ["unserved"] = new(Team, "no IngressClass", items => AddWarning(
             items, items.Add("Ingress", "ns/i", "spec: {}"), IngressPolicy.NoClassReason, "no IngressClass")),
         [nameof(ScheduleProblems)] = new(Team, "after a restore", items => AddWarning(
@@ -125,8 +135,10 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
         var overview = await OverviewAsync(reader);
         Assert.Contains(cause, string.Join('\n', parts));
         Assert.All(parts, part => Assert.Contains(part, status.Output));
-        Assert.All(parts, part => Assert.Contains(part, overview));
-        Assert.Equal(1, status.ExitCode);
+        var isWarning = problem.Severity == ReportedProblem.Warning;
+        Assert.All(isWarning ? parts[..3] : parts, part => Assert.Contains(part, overview));
+        Assert.Equal(isWarning ? 0 : 1, status.ExitCode);
+        Assert.EndsWith($"{(isWarning ? "No errors, 1 warning" : "1 problem")} in what you may read.\n", status.Output);
 
         Assert.Empty(await FromHubAsync(OtherTeam));
         Assert.Equal(new(0, "No problems in what you may read.\n", ""), await RunAsync(OtherTeam, "status", "--check"));
@@ -145,7 +157,7 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
             hub.StreamAsync<ProblemReport>("Problems", new ProblemRequest(), deadline.Token).GetAsyncEnumerator();
         Assert.True(await reports.MoveNextAsync() && reports.Current.Items is []);
 
-        Show(Cases["pod"].Add);
+        Show(Cases[nameof(WorkloadProblems)].Add);
         Assert.True(await reports.MoveNextAsync() && reports.Current.Items is [{ Subject: "pod/p" }]);
         await outlets.Server.SendAsync("DELETE", binding);
         Assert.True(await reports.MoveNextAsync() && reports.Current.Items is []);
@@ -154,10 +166,34 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
     [Fact]
     public async Task A_namespace_selects_problems_and_is_forbidden_to_another_team()
     {
-        Show(Cases["pod"].Add);
+        Show(Cases[nameof(WorkloadProblems)].Add);
         Assert.Contains("1 problem in namespace ns.", (await RunAsync(Team, "status", "-n", Team)).Output);
         Assert.StartsWith("No problems", (await RunAsync(Admin, "status", "-n", OtherTeam)).Output);
         Assert.Contains("Forbidden", (await RunAsync(OtherTeam, "status", "-n", Team)).Error);
+    }
+
+    [Fact]
+    public async Task A_server_without_a_quorum_says_so_to_every_reader_in_every_scope()
+    {
+        Show(_ => { }, [ServerProblems.OfSelf("it has no quorum", Now)!]);
+
+        var status = await RunAsync(Team, "status", "--check", "-n", Team);
+
+        Assert.Equal(1, status.ExitCode);
+        Assert.Contains("it has no quorum", status.Output);
+        Assert.Contains("it has no quorum", await OverviewAsync(OtherTeam));
+    }
+
+    [Fact]
+    public async Task What_could_not_be_checked_fails_the_check()
+    {
+        Show(_ => { }, SurveyRules.ReportOfFailure("connection reset", Now).Problems);
+
+        var status = await RunAsync(Admin, "status", "--check", "-A");
+
+        Assert.Equal(1, status.ExitCode);
+        Assert.StartsWith("unknown: the cluster's health cannot be checked", status.Output);
+        Assert.DoesNotContain("No problems", await OverviewAsync(Admin));
     }
 
     [Fact]

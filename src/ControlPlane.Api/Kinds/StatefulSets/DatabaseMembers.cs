@@ -23,6 +23,9 @@ internal static class DatabaseMembers
 
     public const string Primary = "primary", First = "a";
 
+    /// <summary>On a StatefulSet that an operation has scaled to 0, as opposed to a user.</summary>
+    internal const string StoppedAnnotation = "controlplane.dev/database-stopped";
+
     public static IReadOnlyList<string> Added { get; } = ["b", "c"];
 
     public static IReadOnlyList<string> All { get; } = [First, .. Added];

@@ -5,6 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client;
 using ControlPlane.Client.Http;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Access;
@@ -14,7 +15,6 @@ internal sealed class UserApi(ApiConnection connection)
 {
     public const string PodSecurityLabel = "pod-security.kubernetes.io/enforce";
 
-    private const string ExpiresAnnotation = "controlplane.dev/expires";
     private const string RbacGroup = "rbac.authorization.k8s.io", Rbac = $"/apis/{RbacGroup}/v1";
     private const string Records = $"/api/v1/namespaces/{UserRecords.Namespace}/configmaps";
 
@@ -53,7 +53,11 @@ internal sealed class UserApi(ApiConnection connection)
         var response = await SendAsync(HttpMethod.Post, UserRecords.TokensPath,
             new() { ["user"] = user, ["lifetimeSeconds"] = (long)lifetime.TotalSeconds }, cancellationToken);
         var expires = response.Text("expires");
-        var annotations = new JsonObject { [ExpiresAnnotation] = expires };
+        var annotations = new JsonObject
+        {
+            [CredentialRules.ExpiresAnnotation] = expires,
+            [CredentialRules.IssuedAnnotation] = Timestamps.Format(TimeProvider.System.GetUtcNow()),
+        };
         await SendAsync(HttpMethod.Patch, $"{Records}/{UserRecords.KeyOf(user).Name}",
             new() { ["metadata"] = new JsonObject { ["annotations"] = annotations } }, cancellationToken);
         return (response.Text("token"), expires);
@@ -108,7 +112,7 @@ internal sealed class UserApi(ApiConnection connection)
                 .Select(binding => (binding.Text("roleRef", "name"), NamespaceOf(binding)))
             orderby user
             select new ListedUser(user, record.Text("metadata", "creationTimestamp"), [.. roles],
-                record.TextOrNull("metadata", "annotations", ExpiresAnnotation))];
+                record.TextOrNull("metadata", "annotations", CredentialRules.ExpiresAnnotation))];
     }
 
     /// <returns>False if there is no such user.</returns>

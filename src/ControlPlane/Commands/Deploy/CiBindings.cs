@@ -6,6 +6,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Client;
 using ControlPlane.Commands.Access;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Deploy;
@@ -13,7 +14,7 @@ namespace ControlPlane.Commands.Deploy;
 /// <summary>The RoleBindings of an app's CI credentials. They are the list, as no holder can change them.</summary>
 internal sealed class CiBindings(AppStore store)
 {
-    private const string ExpiresAnnotation = "controlplane.dev/expires";
+    private const string ExpiresAnnotation = CredentialRules.ExpiresAnnotation;
     private const string NamespacesAnnotation = "controlplane.dev/ci-namespaces";
 
     private static readonly ResourceDescriptor Resource = OwnedAccount.Rbac("RoleBinding");

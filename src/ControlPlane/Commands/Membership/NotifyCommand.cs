@@ -40,17 +40,23 @@ internal static class NotifyCommand
             Description = "Where users open the dashboard. An app's problems then link to its page",
             HelpName = "URL",
         };
+        var heartbeat = new Option<string?>("--heartbeat-url")
+        {
+            Description = "A URL to request every minute, so that an outside monitor notices the loss of all servers",
+            HelpName = "URL",
+        };
         var command = new CommandWithExamples("set", "Set the webhook, and wait until it has accepted a test message.",
             "controlplane notify set - --name production < webhook-url.txt")
         {
-            url, name, dashboard,
+            url, name, dashboard, heartbeat,
         };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, stop) =>
         {
             var text = parsed.GetValue(url);
             if (text == "-") text = await BoundedInput.ReadLineAsync(terminal.In, stop);
-            var document = SecretOf(text?.Trim() ?? "", parsed.GetValue(name) ?? "", parsed.GetValue(dashboard));
+            var document = SecretOf(text?.Trim() ?? "", parsed.GetValue(name) ?? "",
+                parsed.GetValue(dashboard), parsed.GetValue(heartbeat));
             using var cluster = options.Connect(parsed, terminal);
             var query = new WriteQuery(NotificationTarget.Key.Name) { Force = true };
             var stored = await cluster.Client.PatchAsync(
@@ -60,7 +66,7 @@ internal static class NotifyCommand
             var status = await Poll.UntilAsync(
                 () => FindStatusAsync(cluster.Client, target, stop), found => found is not null,
                 TimeSpan.FromMilliseconds(200), FirstPostTimeout, TimeProvider.System, stop);
-            RequirePosted(status);
+            RequireHeartbeat(target, RequirePosted(status));
             terminal.Out.WriteLine($"{target.Url.Authority} accepted a test message; notifications are on");
             return ExitCode.Success;
         });
@@ -86,6 +92,7 @@ internal static class NotifyCommand
             }
 
             var status = RequirePosted(await FindStatusAsync(cluster.Client, target, stop));
+            RequireHeartbeat(target, status);
             var postedAt = status.GetValueOrDefault(NotificationStatus.PostedKey);
             var silences = new Silences(SilenceCommands.SilencesIn(status));
             if (json.IsWanted(parsed))
@@ -134,12 +141,17 @@ internal static class NotifyCommand
         return command;
     }
 
-    private static JsonObject SecretOf(string url, string name, string? dashboard)
+    private static JsonObject SecretOf(string url, string name, string? dashboard, string? heartbeat)
     {
         // The error leaves the value out, because a nearly correct URL is still a credential.
         if (NotificationTarget.ParseUrl(url) is null)
         {
             throw new InputException("URL must start with https:// or http://; copy the incoming webhook's whole URL");
+        }
+
+        if (heartbeat is not null && NotificationTarget.ParseUrl(heartbeat) is null)
+        {
+            throw new InputException("--heartbeat-url must start with https:// or http://; copy the monitor's URL");
         }
 
         // A login link has a ticket in its fragment.
@@ -164,6 +176,7 @@ internal static class NotifyCommand
                 [NotificationTarget.UrlKey] = Encode(url),
                 [NotificationTarget.NameKey] = Encode(name),
                 [NotificationTarget.DashboardKey] = Encode(dashboard ?? ""),
+                [NotificationTarget.HeartbeatKey] = Encode(heartbeat ?? ""),
                 [NotificationTarget.NonceKey] = Encode($"{Guid.NewGuid()}"),
             },
         };
@@ -177,6 +190,16 @@ internal static class NotifyCommand
     {
         var status = (await client.FindAsync<ConfigMap>(NotificationStatus.Key, stop))?.Data;
         return status?.GetValueOrDefault(NotificationStatus.TargetKey) == target.Id ? status : null;
+    }
+
+    private static void RequireHeartbeat(NotificationTarget target, IReadOnlyDictionary<string, string> status)
+    {
+        var result = status.GetValueOrDefault(NotificationStatus.HeartbeatKey, "");
+        if (target.Heartbeat is null || result == NotificationStatus.HeartbeatAccepted) return;
+        throw new UserException(result.Length == 0
+            ? "notifications are on, but the leader sends no heartbeat; the servers must run 0.7 or later"
+            : $"notifications are on, but the heartbeat fails: {result}; correct --heartbeat-url, or allow the "
+                + "servers to reach it");
     }
 
     private static IReadOnlyDictionary<string, string> RequirePosted(IReadOnlyDictionary<string, string>? status)

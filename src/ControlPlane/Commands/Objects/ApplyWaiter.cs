@@ -5,6 +5,8 @@ using ControlPlane.Api.Selectors;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.Applying;
 using ControlPlane.Cli;
+using ControlPlane.Health.Objects;
+using ControlPlane.Health.Problems;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
@@ -19,10 +21,18 @@ internal sealed class ApplyWaiter(Cluster cluster, Terminal terminal, ResourceOb
 
     private static readonly TimeSpan FirstStatusTimeout = TimeSpan.FromSeconds(10);
 
+    // As for a worker in `deploy`.
+    private static readonly TimeSpan UptimeMin = TimeSpan.FromSeconds(3);
+
     private readonly string _label = ObjectLabel.Of(applied);
     private readonly HashSet<(string Id, string Symptom)> _printedProblems = [];
+    private readonly bool _mustStayUp =
+        ObjectReadiness.Of(applied, applied)?.IsServing == false && ObjectReadiness.LacksProbe(applied);
+
     private volatile ObjectReadiness? _watched = ObjectReadiness.Of(applied, applied);
     private ObjectReadiness? _reported;
+
+    private TimeSpan? _readyAt;
     private IReadOnlyList<ReportedProblem> _problems = [];
 
     private ResourceObject Applied { get; } = applied;
@@ -99,26 +109,42 @@ internal sealed class ApplyWaiter(Cluster cluster, Terminal terminal, ResourceOb
     {
         var readiness = _watched!;
         if (readiness.State is ReadinessState.Undetermined or ReadinessState.Unreported && waited < ProblemLag) return;
-        var problems = readiness.State == ReadinessState.Ready ? []
-            : await ProblemOutput.FindAsync(cluster, Applied.Key, cancellationToken);
+        var hasEnded = readiness is { State: ReadinessState.Ready, IsServing: false };
+        var problems = hasEnded ? [] : await ProblemOutput.FindAsync(cluster, Applied.Key, cancellationToken);
         _problems = problems ?? _problems;
+        _readyAt = readiness.IsServing ? _readyAt ?? waited : null;
         if (problems is not null) readiness = Resolve(readiness, waited);
+        else if (readiness.IsServing) readiness = new(ReadinessState.Progressing, "cannot be checked");
         var isNew = readiness.Detail != _reported?.Detail;
         _reported = readiness;
         if (HasFailed) return;
 
         if (isNew) terminal.Out.WriteLine($"{_label} {readiness.Detail}");
-        foreach (var problem in _problems.Where(one => _printedProblems.Add((one.Id, one.Symptom))))
+        foreach (var problem in _problems.Where(IsWorthPrinting))
         {
             ProblemOutput.Print(terminal.Out, problem, indent: "  ");
         }
     }
 
-    // Decides for an object whose status does not.
+    // The progress already shows that it is starting.
+    private bool IsWorthPrinting(ReportedProblem problem) =>
+        problem.Symptom != PodProblem.Starting && _printedProblems.Add((problem.Id, problem.Symptom));
+
+    // A risk or a failed backup has its own ID, and does not keep an object from working.
+    private bool IsOwnFault(ReportedProblem problem) => ProblemOutput.NeedsAttention(problem)
+        && problem.Id == ObjectProblemId.Format(Applied.Key, ProblemRank.ServiceDown);
+
+    // Combines the object's status with the cluster's verdict.
     private ObjectReadiness Resolve(ObjectReadiness readiness, TimeSpan waited) => readiness.State switch
     {
         ReadinessState.Undetermined or ReadinessState.Unreported when _problems.Any(ProblemOutput.NeedsAttention) =>
             new(ReadinessState.Progressing, "has a problem"),
+        ReadinessState.Ready when readiness.IsServing && _problems.Any(IsOwnFault) =>
+            new(ReadinessState.Progressing, "has a problem"),
+        ReadinessState.Ready when _mustStayUp && waited - _readyAt < UptimeMin =>
+            new(ReadinessState.Progressing, $"has no probe, and must stay up for {UptimeMin.TotalSeconds} s"),
+        ReadinessState.Undetermined when _problems.Any(problem => problem.Symptom != PodProblem.Starting) =>
+            new(ReadinessState.Ready, "has a warning"),
         ReadinessState.Undetermined => readiness with { State = ReadinessState.Ready },
         ReadinessState.Unreported when waited >= FirstStatusTimeout =>
             new(ReadinessState.Ready, "still has no status, and is not waited for"),

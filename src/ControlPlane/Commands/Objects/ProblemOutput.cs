@@ -40,7 +40,7 @@ internal static class ProblemOutput
     }
 
     public static bool NeedsAttention(ReportedProblem problem) =>
-        problem.Severity is ReportedProblem.Outage or ReportedProblem.Error;
+        problem.Severity is ReportedProblem.Outage or ReportedProblem.Error or ReportedProblem.Unknown;
 
     public static void Print(TerminalWriter output, ReportedProblem problem, string indent = "")
     {

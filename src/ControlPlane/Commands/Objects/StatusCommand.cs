@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.Cli;
+using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
@@ -12,18 +13,22 @@ internal static class StatusCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var check = new Option<bool>("--check") { Description = "Exit with 1 if there is an outage or an error" };
+        var check = new Option<bool>("--check")
+        {
+            Description = "Exit with 1 if there is an outage or an error, or something could not be checked",
+        };
+        var all = new Option<bool>("--all-namespaces", "-A") { Description = "All that you may read (the default)" };
         var command = new CommandWithExamples(
             "status", "Show what needs attention, why, and the next step. Without -n, in all that you may read.", """
             controlplane status
             controlplane status -n shop --check
-            """) { check };
+            """) { check, all };
         var json = JsonOutput.AddTo(command);
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var @namespace = cluster.HasExplicitNamespace ? cluster.Namespace : null;
+            var @namespace = cluster.HasExplicitNamespace && !parsed.GetValue(all) ? cluster.Namespace : null;
             var response = await FetchAsync(cluster, @namespace, cancellationToken);
             var problems = ProblemReport.Parse(response).Items;
             if (json.IsWanted(parsed)) terminal.Out.WriteJson(JsonNode.Parse(response)!);
@@ -44,11 +49,14 @@ internal static class StatusCommand
         }
 
         // As in the overview, what another problem explains is not counted.
-        var summary = problems.Count(one => ProblemOutput.NeedsAttention(one) && one.CausedBy is null) switch
+        var errorCount = problems.Count(one => ProblemOutput.NeedsAttention(one) && one.CausedBy is null);
+        var warningCount = problems.Count(one => one.Severity == ReportedProblem.Warning);
+        var summary = (errorCount, warningCount) switch
         {
-            0 => "No problems",
-            1 => "1 problem",
-            var count => $"{count} problems",
+            (0, 0) => "No problems",
+            (0, _) => $"No errors, {Plural.Of(warningCount, "warning")}",
+            (_, 0) => Plural.Of(errorCount, "problem"),
+            _ => $"{Plural.Of(errorCount, "problem")} and {Plural.Of(warningCount, "warning")}",
         };
         var scope = @namespace is null ? "what you may read" : $"namespace {@namespace}";
         output.WriteLine($"{summary} in {scope}.");

@@ -1,4 +1,5 @@
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Tests.Health.Objects;
@@ -6,6 +7,8 @@ namespace ControlPlane.Tests.Health.Objects;
 public sealed class AppProblemsTests
 {
     private const string OfShop = "labels: {controlplane.dev/app: shop}";
+
+    private const string OfDatabase = "labels: {controlplane.dev/app: shop, controlplane.dev/database: postgres}";
 
     private static readonly DateTimeOffset Now = new(2026, 1, 1, 1, 0, 0, TimeSpan.Zero);
 
@@ -44,12 +47,11 @@ public sealed class AppProblemsTests
     [Theory]
     [InlineData(1, 1, "healthy")]
     [InlineData(1, 0, "down")]
-    [InlineData(0, 0, "down")]
+    [InlineData(0, 0, "warning")]
     public void An_app_is_down_without_its_database(int wanted, int ready, string state)
     {
         var counts = $"spec: {{replicas: {wanted}}}, status: {{readyReplicas: {ready}}}";
-        _items.Add("StatefulSet", "ns/shop-postgres", counts,
-            "labels: {controlplane.dev/app: shop, controlplane.dev/database: postgres}");
+        _items.Add("StatefulSet", "ns/shop-postgres", counts, OfDatabase);
         Assert.Equal(state, HealthFor("ns").State);
     }
 
@@ -65,6 +67,34 @@ public sealed class AppProblemsTests
         _items.Add("Pod", "ns/shop-web-a", "status: {phase: Running, conditions: [{type: Ready, status: 'False'}], "
             + $"containerStatuses: [{{ready: {containerReady}}}]}}", GivenItems.OwnedBy(web));
         Assert.Equal(state, HealthFor("ns").State);
+    }
+
+    [Fact]
+    public void A_database_that_an_operation_has_stopped_is_down()
+    {
+        _items.Add("StatefulSet", "ns/shop-postgres", "spec: {replicas: 0}",
+            $"{OfDatabase}, annotations: {{{DatabaseMembers.StoppedAnnotation}: 'true'}}");
+        Assert.Equal("down", HealthFor("ns").State);
+    }
+
+    [Theory]
+    [InlineData("Creating", 1, true)]
+    [InlineData("Down", 1, false)]
+    [InlineData("Creating", 6, false)]
+    public void A_new_database_is_only_a_notice_for_five_minutes(string phase, int minutes, bool isNotice)
+    {
+        _items.Add("StatefulSet", "ns/shop-postgres", "spec: {replicas: 1}", OfDatabase);
+        _items.Add("DatabaseServer", "ns/shop-postgres", $"status: {{phase: {phase}}}");
+        var cluster = new ClusterSnapshot(_items, Now.AddMinutes(minutes - 60));
+        Assert.Equal(isNotice, Assert.Single(cluster.Problems).IsNotice);
+    }
+
+    [Fact]
+    public void An_app_is_unknown_without_a_quorum_or_the_right_to_list_pods()
+    {
+        var stale = new ClusterSnapshot(_items, Now, serverProblems: [ServerProblems.OfSelf("it has no quorum", Now)!]);
+        Assert.Equal("unknown", AppHealth.Of(stale.Filter(_ => true), "ns", "shop").State);
+        Assert.Equal("unknown", HealthFor("other").State);
     }
 
     private AppHealth HealthFor(string team) =>

@@ -49,13 +49,13 @@ public sealed class RecoveryTests
     {
         var set = _items.Add("StatefulSet", "ns/db", "spec: {replicas: 1}");
         var pod = _items.Add("Pod", "ns/db-0", $"status: {{phase: Pending, {Creating}}}", OwnedBy(set));
-        Assert.Empty(ReportAfter(5).Problems);
+        Assert.True(Assert.Single(ReportAfter(5).Problems).IsNotice);
         Assert.False(IsWell(set));
         Assert.Equal("ContainerCreating", Assert.Single(ReportAfter(16).Problems).Reason);
 
         _items.Add("Event", "ns/e",
             $"type: Warning, reason: FailedMount, message: no directory, involvedObject: {{uid: {pod.Uid}}}");
-        Assert.Empty(ReportAfter(0).Problems);
+        Assert.True(Assert.Single(ReportAfter(0).Problems).IsNotice);
         var problem = Assert.Single(ReportAfter(2).Problems);
         Assert.Equal(("is stuck starting", "FailedMount: no directory"), (problem.What, problem.Reason));
         Assert.True(problem.IsDown);

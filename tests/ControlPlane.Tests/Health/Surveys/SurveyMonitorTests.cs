@@ -41,14 +41,49 @@ public sealed class SurveyMonitorTests
         Assert.Contains("connection reset", Assert.Single(report.Problems).Reason);
         Assert.False(report.IsWell("store-alarm"));
 
-        // It can be caused by a restart, so the dashboard waits for a second survey.
-        Assert.Empty(monitor.Confirmed);
-        await Eventually.StepUntilAsync(Step, () => monitor.Confirmed.Count == 1, () => "it is not confirmed");
+        Assert.True(Assert.Single(monitor.Problems).IsUnknown);
+    }
 
-        void Step()
+    [Theory]
+    [InlineData("controlplane_peer_reachable{address=\"10.244.2.0\"} 0", "pod-network:node/n1")]
+    [InlineData("controlplane_time_seconds 100090", "clock:server/s")]
+    [InlineData("controlplane_volume_backup_stale{claim=\"a/b\"} 1", "claim-backup:a/b")]
+    [InlineData("controlplane_database_archive_failing{claim=\"a/b\"} 1", "wal-archive:a/b")]
+    public async Task The_first_question_gets_a_problem_that_has_a_delay_and_the_next_its_end(string sample, string id)
+    {
+        var monitor = new SurveyMonitor(_ => Task.FromResult(GivenSurvey.With(sample)), _time);
+        await using var tasks = new TaskSupervisor(NullLogger.Instance, _time);
+        tasks.Run("survey", monitor.RunAsync);
+
+        await monitor.RefreshAsync(SurveyMonitor.Interval, default).OrTimeoutAsync();
+        var problem = Assert.Single(monitor.Problems);
+        Assert.Equal((id, true), (problem.Id, problem.IsStartUnknown));
+
+        sample = "";
+        _time.Advance(TimeSpan.FromSeconds(3));
+        await monitor.RefreshAsync(SurveyMonitor.Interval, default).OrTimeoutAsync();
+        Assert.Empty(monitor.Problems);
+    }
+
+    [Fact]
+    public async Task A_survey_that_outlasts_a_question_is_unknown()
+    {
+        var started = new TaskCompletionSource();
+        var monitor = new SurveyMonitor(HangAsync, _time);
+        await using var tasks = new TaskSupervisor(NullLogger.Instance, _time);
+        tasks.Run("survey", monitor.RunAsync);
+
+        var asking = monitor.RefreshAsync(TimeSpan.FromSeconds(20), default);
+        await started.Task.OrTimeoutAsync();
+        _time.Advance(TimeSpan.FromSeconds(20));
+        await asking.OrTimeoutAsync();
+
+        Assert.True(Assert.Single(monitor.Problems).IsUnknown);
+
+        Task<ClusterSurvey> HangAsync(CancellationToken stop)
         {
-            monitor.Request();
-            _time.Advance(SurveyMonitor.ConfirmationInterval);
+            started.SetResult();
+            return new TaskCompletionSource<ClusterSurvey>().Task.WaitAsync(stop);
         }
     }
 

@@ -20,6 +20,7 @@ namespace ControlPlane.Tests.Server.Notifications;
 
 public sealed class NotifierTests : HttpMessageHandler
 {
+    private const string Beat = "a heartbeat";
     private const string NearQuota = "etcd_mvcc_db_total_size_in_use_in_bytes 90";
     private const string OverQuota = "etcd_mvcc_db_total_size_in_use_in_bytes 100";
     private const string DiskLow = "controlplane_disk_free_bytes 1e+09", DiskFull = "controlplane_disk_free_bytes 0";
@@ -225,12 +226,69 @@ public sealed class NotifierTests : HttpMessageHandler
         Assert.Matches("^Down: deployment/db .*\nWarning: the store", Assert.Single(await RunAsync(60, stuck)));
     }
 
+    [Fact]
+    public async Task A_notice_is_never_posted_and_the_final_failure_of_a_Job_always_is()
+    {
+        await RunAsync(5);
+        Assert.Empty(await RunAsync(600, Problem("new").AsNotice()));
+
+        var stuck = Problem("work", ProblemRank.Waiting);
+        Assert.Single(await RunAsync(60, stuck));
+        var failed = stuck with { Rank = ProblemRank.JobFailed, What = "failed" };
+        Assert.StartsWith("Problem: deployment/work in shop failed", Assert.Single(await RunAsync(600, failed)));
+    }
+
+    [Fact]
+    public async Task A_heartbeat_is_sent_every_minute_unless_posting_fails()
+    {
+        await RunAsync(5);
+        _notifier!.Heartbeat = NewUrl(new Uri("https://monitor.test/secret"));
+        Assert.Equal([Beat, Beat, Beat], await RunAsync(180));
+        Assert.Equal("accepted", Status("heartbeat"));
+
+        _response = HttpStatusCode.NotFound;
+        await RunAsync(30, Problem("web"));
+        Assert.Equal("monitor.test responded with 404", Status("heartbeat"));
+        Assert.DoesNotContain(Beat, await RunAsync(180, Problem("web")));
+    }
+
+    [Fact]
+    public async Task A_server_posts_once_that_it_has_had_no_leader_for_a_minute_and_once_that_it_has_one_again()
+    {
+        var hasLeader = false;
+        var quorum = new QuorumNotifier("s1", () => hasLeader, () => _target, _time, NullLogger.Instance)
+        {
+            Connect = NewUrl,
+        };
+
+        Assert.Empty(await CheckAsync(QuorumNotifier.Delay));
+        var posted = Assert.Single(await CheckAsync(TimeSpan.FromHours(1)));
+        Assert.Matches("^Down: server/s1 has no leader.*cut off", posted);
+        hasLeader = true;
+        Assert.Equal(["Resolved: server/s1 has no leader."], await CheckAsync(TimeSpan.FromHours(1)));
+
+        async Task<List<string>> CheckAsync(TimeSpan duration)
+        {
+            _posts.Clear();
+            for (var passed = TimeSpan.Zero; passed < duration; passed += QuorumNotifier.Interval)
+            {
+                await quorum.CheckAsync(default);
+                _time.Advance(QuorumNotifier.Interval);
+            }
+
+            return _posts;
+        }
+    }
+
     protected override async Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request, CancellationToken cancellationToken)
     {
-        _posts.Add(JsonNode.Parse(await request.Content!.ReadAsStringAsync(cancellationToken)).Text("text"));
+        var body = request.Content is null ? null : await request.Content.ReadAsStringAsync(cancellationToken);
+        _posts.Add(body is null ? Beat : JsonNode.Parse(body).Text("text"));
         return new(_response);
     }
+
+    private OutboundUrl NewUrl(Uri url) => new(url, new HttpMessageInvoker(this, disposeHandler: false), _time);
 
     private static ClusterProblem Problem(
         string name, ProblemRank rank = ProblemRank.ServiceDown, string team = "shop") =>
@@ -264,8 +322,8 @@ public sealed class NotifierTests : HttpMessageHandler
     private async Task<List<string>> RunAsync(int seconds, params ClusterProblem[] problems)
     {
         var stop = TestContext.Current.CancellationToken;
-        var http = new HttpMessageInvoker(this, disposeHandler: false);
-        _notifier ??= await Notifier.ResumeAsync(_target, _api, http, _time, NullLogger.Instance, stop);
+        var webhook = NewUrl(_target.Url);
+        _notifier ??= await Notifier.ResumeAsync(_target, _api, webhook, _time, NullLogger.Instance, stop);
         _posts.Clear();
         for (var passed = TimeSpan.Zero; passed.TotalSeconds < seconds; passed += Step)
         {
