@@ -41,6 +41,7 @@ internal sealed class Importer(Func<string, string?> environment)
     {
         var files = paths.SelectMany(path => !Directory.Exists(path) ? [path]
             : FilesIn(new(path)).Select(file => Path.Join(path, Path.GetRelativePath(path, file)))).Distinct().ToList();
+        RemoveIncluded(files);
         var known = files.ToHashSet();
         var named = paths.ToHashSet();
         (JsonObject Document, string File)? project = null;
@@ -124,6 +125,35 @@ internal sealed class Importer(Func<string, string?> environment)
         Warnings.AddRange(_documents.SelectMany(document => document.Losses ?? []));
         return _manifests.Values.Select(entry => JsonNode.Parse(entry.Manifest)!.AsObject());
     }
+
+    // A file that another one includes is part of that project, even if it is named too.
+    private static void RemoveIncluded(List<string> files)
+    {
+        if (files.Count < 2) return;
+        var included = new HashSet<string>();
+        foreach (var file in files)
+        {
+            try
+            {
+                var content = SourceFiles.ReadReferenced(file) ?? [];
+                if (content.AsSpan().IndexOf("include"u8) < 0) continue;
+                if (SourceFiles.Parse(content, file) is not [JsonObject document]) continue;
+                if (!ComposeImport.Matches(document)) continue;
+                var includes = new ComposeIncludes([]);
+                includes.Resolve(document, file);
+                included.UnionWith(includes.Files);
+            }
+            catch (Exception error) when (IsOfInput(error))
+            {
+                // The file's conversion reports it.
+            }
+        }
+
+        files.RemoveAll(file => File.Exists(file) && included.Contains(Path.GetFullPath(file)));
+    }
+
+    private static bool IsOfInput(Exception error) =>
+        error is ImportException or ManifestException or IOException or UnauthorizedAccessException;
 
     private void Convert(SourceField item, bool isOptional)
     {
@@ -226,8 +256,7 @@ internal sealed class Importer(Func<string, string?> environment)
         {
             convert();
         }
-        catch (Exception error) when (
-            error is ImportException or ManifestException or IOException or UnauthorizedAccessException)
+        catch (Exception error) when (IsOfInput(error))
         {
             Errors.Add(error.Message);
         }

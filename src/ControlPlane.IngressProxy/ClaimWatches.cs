@@ -42,8 +42,10 @@ internal sealed class ClaimWatches
             var settings = Settings;
             _claims = IngressClaims.Of(BuiltInIngress.Select(_ingresses.Views<IngressView>(), Classes, settings),
                 settings, _namespaces.Views<Namespace>(), _records.Views<Lease>());
+
+            // Only the leader knows which Secrets are missing. One that exists takes precedence in the handshake.
             AcmeHosts = AcmeSettings.Of(Classes) is null ? []
-                : AcmeHost.Select(_claims, _namespaces.Views<Namespace>());
+                : AcmeHost.Select(_claims, _namespaces.Views<Namespace>(), isMissing: (_, _) => true);
             return _claims;
         }
     }

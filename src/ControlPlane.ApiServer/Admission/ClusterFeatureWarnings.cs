@@ -1,6 +1,9 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.DaemonSets;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StorageClasses;
@@ -23,7 +26,7 @@ internal static class ClusterFeatureWarnings
                 CheckIngress(request);
                 break;
             case { Plural: "networkpolicies", Group: "networking.k8s.io" }:
-                Require(request, ClusterFeature.NetworkPolicy, "spec");
+                if (Require(request, ClusterFeature.NetworkPolicy, "spec")) CheckImportedNetwork(request);
                 break;
             case { Plural: "persistentvolumeclaims", Group: "" }:
                 CheckClaim(request);
@@ -67,9 +70,32 @@ internal static class ClusterFeatureWarnings
         }
     }
 
+    // An import lists its policy first, so a workload that exists is of an earlier import, which had no policy.
+    private static void CheckImportedNetwork(AdmissionRequest request)
+    {
+        const int NamesMax = 100;
+        if (request.OldObject is not null) return;
+        var names = request.Object.Text("metadata", "annotations", ImportedNetwork.Annotation)
+            .Split(',', StringSplitOptions.RemoveEmptyEntries).Take(NamesMax);
+        var running = names.Where(name => Has(Deployment.Resource, name) || Has(DaemonSet.Resource, name)).ToList();
+        if (running.Count == 0) return;
+        request.Warnings.Add($"this closes the unpublished ports of {string.Join(", ", running)} to Ingresses and to "
+            + "pods outside the project; to admit a client, add another NetworkPolicy");
+
+        bool Has(ResourceDescriptor kind, string name) => request.View.Find(kind, request.Namespace, name) is not null;
+    }
+
     private static void CheckClaim(AdmissionRequest request)
     {
         var spec = request.Object.At("spec");
+        var className = spec.Text("storageClassName");
+        if (request.OldObject is null && className is not ("" or "local") && spec.Text("volumeName") == ""
+            && request.View.Find(StorageClass.Resource, null, className) is null)
+        {
+            request.Warnings.Add($"spec.storageClassName: there is no class \"{Excerpt.Of(className, 60)}\", so the "
+                + "claim waits for a volume with that name as its class; to use the default class, remove the field");
+        }
+
         if (spec.Texts("accessModes").Contains("ReadWriteOncePod"))
         {
             RequireVolumeScheduling(request, "spec.accessModes: the scheduler ignores ReadWriteOncePod");
@@ -126,6 +152,14 @@ internal static class ClusterFeatureWarnings
         if (exposure is not null && !spec.Texts("loadBalancerSourceRanges").Any())
         {
             request.Warnings.Add($"spec.type: {exposure}");
+        }
+
+        var ofMetalLb = request.Object.Object("metadata", "annotations")?.Select(pair => pair.Key)
+            .FirstOrDefault(key => key.Split('/')[0] is "metallb.io" or "metallb.universe.tf");
+        if (ofMetalLb is not null)
+        {
+            request.Warnings.Add($"{ofMetalLb}: has no effect: the Service gets the addresses of the nodes; to leave "
+                + "it to MetalLB, set spec.loadBalancerClass");
         }
 
         if (spec.Has("loadBalancerIP"))

@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
@@ -30,7 +31,8 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
         if (request.Object.Text("spec", "csi", "driver") == StorageClass.Local
             && request.View.IsEnabled(ClusterFeature.VolumeQuotas))
         {
-            request.Object!.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.EnforceSize] ??= "true";
+            request.Object!.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.EnforceSize] ??=
+                HasNominalSize(request) ? "false" : "true";
         }
 
         // The client that creates a database may not read the feature switches.
@@ -75,6 +77,16 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
 
         request.Include(Replacement.Unchanged(source));
         request.Include(Replacement.Touching(copy));
+    }
+
+    // A claim can say that nobody chose its size. Under a quota, the size is what the namespace is charged for.
+    private static bool HasNominalSize(AdmissionRequest request)
+    {
+        var team = request.Object.Text("spec", "claimRef", "namespace");
+        var name = request.Object.Text("spec", "claimRef", "name");
+        if (name == "" || request.View.Find(PersistentVolumeClaim.Resource, team, name) is not { } claim) return false;
+        return AnnotationOf(StoredObjects.ToDocument(claim), LocalVolumeAnnotations.EnforceSize) == "false"
+            && QuotaAdmission.CountOf(request.View, ResourceQuota.Resource, team) == 0;
     }
 
     private static IEnumerable<string> SchedulesOf(AdmissionRequest request, JsonObject? document) =>

@@ -158,7 +158,7 @@ internal sealed class QuotaAdmission(PipelineContext context) : AdmissionPlugin
         };
     }
 
-    private static long CountOf(StoreView view, ResourceDescriptor resource, string @namespace)
+    internal static long CountOf(StoreView view, ResourceDescriptor resource, string @namespace)
     {
         var start = ObjectKeys.Prefix(resource, @namespace);
         return view.Count(start, ObjectKeys.EndOf(start));

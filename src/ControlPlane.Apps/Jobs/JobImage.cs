@@ -4,6 +4,7 @@ using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Recipes;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
+using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Sources;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
@@ -53,7 +54,11 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
         }
 
         var files = job.Image is null ? await FileSelection.SelectAsync(request, stop) : new([], []);
-        var plan = new DeployPlanner(request, new Project(job.Directory, files.Paths), processes, settings).Plan();
+
+        // A job has no stored defaults, so the same command must keep choosing the same build.
+        var defaults = DefaultsTable.Newest with { ChoosesBuildByProcesses = false };
+        var project = new Project(job.Directory, files.Paths) { Defaults = defaults };
+        var plan = new DeployPlanner(request, project, processes, settings).Plan();
         terminal.Error.WriteLines(plan.Warnings.Concat(files.Warnings).Select(warning => $"warning: {warning}"));
         var target = ImagePush.ParseName("--namespace", $"{ImageTag.RegistryHost}/{cluster.Namespace}/{BuildName}");
         var store = new AppStore(cluster.Client, cluster.Namespace, BuildName);

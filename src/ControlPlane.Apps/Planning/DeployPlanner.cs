@@ -60,7 +60,7 @@ internal sealed partial class DeployPlanner(
         var stack = MainCommand is { } command ? StackFor(command, given is not null) : StackWithWeb();
         if (MayBuildJvm(given is not null) && !YieldsJvmTo(stack) && AppStack.Jvm.Detect(project) is { } jvm)
         {
-            if (dockerfile is not null && !Stored.ContainsKey(FromFlag)) return PlanDockerfile(dockerfile);
+            if (dockerfile is not null && YieldsToDockerfile(AppStack.Jvm, jvm)) return PlanDockerfile(dockerfile);
             return PlanLayer(AppStack.Jvm, jvm, given ?? jvm.BaseImage, isGiven: given is not null);
         }
 
@@ -71,11 +71,24 @@ internal sealed partial class DeployPlanner(
         }
 
         var recipe = stack?.Detect(project);
+        if (dockerfile is not null && recipe is not null && YieldsToDockerfile(stack!, recipe))
+        {
+            return PlanDockerfile(dockerfile);
+        }
+
         var interpreterImage = AppStack.ImageOf(AppStack.ProgramOf(MainCommand ?? ""));
         var from = given ?? recipe?.BaseImage ?? interpreterImage ?? StoredBase();
         var canStart = MainCommand is not null || recipe is not null;
         if (canStart && from is not null) return PlanLayer(stack, recipe, from, isGiven: given is not null);
         return dockerfile is not null ? PlanDockerfile(dockerfile) : throw Unplannable();
+    }
+
+    private bool YieldsToDockerfile(AppStack stack, BuildRecipe recipe)
+    {
+        if (Stored.ContainsKey(FromFlag)) return false;
+        if (!Defaults.ChoosesBuildByProcesses) return stack == AppStack.Jvm;
+        var lacksWeb = MainCommand is null && (recipe.WebProblem ?? recipe.WebWarning) is not null;
+        return !settings.RequestsBuild && (lacksWeb || ProcessWarnings.OfMissingPrograms(stack, processes).Any());
     }
 
     private bool MayBuildJvm(bool isBaseGiven)
@@ -135,10 +148,18 @@ internal sealed partial class DeployPlanner(
                 + "exist; give a path relative to that file");
         }
 
+        var warnings = UnusedSettings(dockerfile, "build.config", "build.cache", "build.cpu", "build.memory");
+        var workspace = Workspace.Around(request.Directory, AppStack.OfManifest(project));
+        if ((workspace?.Sibling ?? workspace?.LockFile) is { } missing)
+        {
+            warnings.Add($"{workspace!.Member} is part of a workspace, and its build would lack {missing}; "
+                + $"if it needs that, deploy the workspace's root with build.dockerfile in {Appfile.FileName}");
+        }
+
         return new(WithWeb(AppVersion.EntryPoint), FlagsOf(ByDockerfile), dockerfile)
         {
             Report = [$"Detected {dockerfile}"],
-            Warnings = UnusedSettings(dockerfile, "build.config", "build.cache", "build.cpu", "build.memory"),
+            Warnings = warnings,
         };
     }
 
@@ -314,6 +335,13 @@ internal sealed partial class DeployPlanner(
     private InputException Unplannable()
     {
         var found = ProjectFiles.Ignored(project, []);
+        if (found.FindAll(DotNetRecipe.IsProject) is [var first, _, ..] webProjects)
+        {
+            var assembly = Path.GetFileNameWithoutExtension(first);
+            return new($"there are several web projects ({string.Join(", ", webProjects)}). Leave the others out with "
+                + $"a .dockerignore line such as \"{webProjects[1]}\", to deploy {assembly}, or add a Dockerfile");
+        }
+
         var files = found.Count == 0 ? "" : $" ({string.Join(", ", found)})";
         if (MainCommand is { } command)
         {

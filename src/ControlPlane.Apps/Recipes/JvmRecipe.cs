@@ -7,6 +7,17 @@ internal static partial class JvmRecipe
 {
     private const string GradleWrapper = "gradle/wrapper/gradle-wrapper";
 
+    private const string MavenProperties = ".mvn/wrapper/maven-wrapper.properties";
+
+    // Without unzip, the wrapper downloads the .tar.gz, and compares that with the checksum of the .zip.
+    private const string CheckedMavenWrapper = """
+        sed -i 's/\r$//' mvnw; chmod +x mvnw; maven=./mvnw
+        if ! command -v unzip >/dev/null && command -v mvn >/dev/null; then
+          echo "Using the image's mvn, because the wrapper cannot verify its download without unzip"; maven=mvn
+        fi
+        $maven
+        """;
+
     // No official image has sbt. Its launcher downloads the version in project/build.properties.
     private const string SbtBuild = """
         if ! command -v sbt >/dev/null; then
@@ -36,8 +47,10 @@ internal static partial class JvmRecipe
         if (!project.Has("pom.xml")) return null;
         var poms = XmlComment().Replace(ReadAll(project, "pom.xml"), "");
         var version = JavaVersion.Of(project, "pom.xml", HighestOf(MavenLevel(), poms), JavaVersion.Default);
-        var hasWrapper = project.Has("mvnw") && project.Has(".mvn/wrapper/maven-wrapper.properties");
+        var hasWrapper = project.Has("mvnw") && project.Has(MavenProperties);
         var tool = hasWrapper ? Wrapper("mvnw") : "mvn";
+        var hasChecksum = project.Find(MavenProperties, @"^[ \t]*(distributionSha256Sum)") is not null;
+        if (hasWrapper && hasChecksum) tool = CheckedMavenWrapper;
         var settings = project.Has("settings.xml") ? " -s settings.xml" : "";
         var recipe = new BuildRecipe("Maven", MavenImage(version), $"{tool} -B{settings} -DskipTests clean install")
         {
@@ -64,11 +77,27 @@ internal static partial class JvmRecipe
 
         // Many projects have *.jar in their .gitignore, so a checkout lacks a part of the wrapper.
         var hasWrapper = project.Has("gradlew") && project.Has($"{GradleWrapper}.jar");
-        var series = gradle is null ? "" : $"{gradle.Major}-";
+        var needsNewer = !hasWrapper && gradle?.Major < 9 && RuntimeVersion.Parse(version.Tag)?.Major >= 25;
+        var series = gradle switch
+        {
+            null => "",
+            _ when needsNewer => "9-",
+
+            // These series have no tag with only the major version.
+            { Major: < 6 } => $"{gradle.Major}.{gradle.Minor}-",
+            _ => $"{gradle.Major}-",
+        };
         var image = hasWrapper ? $"eclipse-temurin:{version.Tag}-jdk" : $"gradle:{series}jdk{version.Tag}";
         var tool = hasWrapper ? Wrapper("gradlew") : "gradle";
         var command = $"{tool} --no-daemon --project-cache-dir \"$TMPDIR/gradle\" {GradleTasks(project, scripts)}";
-        return WithWeb(new BuildRecipe("Gradle", image, command) { Files = files, Version = version }, scripts);
+        var recipe = new BuildRecipe("Gradle", image, command)
+        {
+            Files = files,
+            Version = version,
+            Warnings = !needsNewer ? []
+                : [$"Gradle {gradle!.Major} does not run on Java {version.Tag}; using {image} instead"],
+        };
+        return WithWeb(recipe, scripts);
     }
 
     private static string GradleTasks(Project project, string scripts)

@@ -16,6 +16,12 @@ internal static class ProcessWarnings
         foreach (var (name, command) in processes)
         {
             var program = AppStack.ProgramOf(command);
+            if (program is "redis-server" or "postgres" or "mysqld" or "mongod" or "memcached" or "nginx")
+            {
+                yield return $"{name}: the base image has no {program}; remove that process, or set databases or "
+                    + $"build.dockerfile in {Appfile.FileName}";
+            }
+
             var isNode = AppStack.Node.Programs.Contains(program) || program is "nodemon" or "pm2" or "ts-node";
             var needed = isNode ? AppStack.Node : Array.Find(Separate, other => other.Programs.Contains(program));
             if (needed is null || needed == stack) continue;

@@ -77,4 +77,7 @@ internal sealed record AppDefaults
 
     /// <summary>Whether a schedule with a fixed local time runs once on the days on which the clocks change.</summary>
     public bool RunsSchedulesOnce { get; init; }
+
+    /// <summary>Whether the processes decide between a recipe and a Dockerfile, instead of the language.</summary>
+    public bool ChoosesBuildByProcesses { get; init; }
 }

@@ -73,6 +73,7 @@ internal static class DefaultsTable
             RestartsHungWeb = true,
             HasMigrationLimit = true,
             RunsSchedulesOnce = true,
+            ChoosesBuildByProcesses = true,
         },
         [
             "A volume is backed up every night, unless it has `backup` or its claim has a schedule",
@@ -81,6 +82,7 @@ internal static class DefaultsTable
             "A `web` process that sends no HTTP response for a few minutes is restarted, unless `health` is false",
             "A migration may run for an hour from its start, even if `--timeout` is shorter",
             "A schedule with a fixed local time runs exactly once on a day on which the clocks change",
+            "In any language, a new app's Dockerfile is built only if the recipe cannot start its processes",
         ]),
     ];
 

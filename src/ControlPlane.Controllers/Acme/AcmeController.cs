@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -43,7 +44,7 @@ internal sealed class AcmeController : IController
         _proxies = [.. proxyKinds.Select(context.Informers.For)];
         _sweeps = new(context, Name, TimeSpan.FromSeconds(30),
             [IngressView.Resource, IngressClassView.Resource, ConfigMap.Resource, Namespace.Resource, Secret.Resource,
-                .. proxyKinds], Sweep, wakes: IngressView.Resource);
+                CustomResourceDefinition.Resource, .. proxyKinds], Sweep, wakes: IngressView.Resource);
         _sweeps.WakeOn(IngressClassView.Resource, _ => true);
         _sweeps.WakeOn(Namespace.Resource, _ => true);
         _sweeps.WakeOn(Secret.Resource, one => AcmeHost.IsSecret(one.Namespace, one.Name));

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -26,7 +27,7 @@ internal sealed class AcmeSweep
         _memory = memory;
         memory.StartSweep();
         Settings = AcmeSettings.Of(world.All<IngressClassView>());
-        var hosts = Settings is null ? [] : AcmeHost.Select(ClaimsIn(world), world.All<Namespace>());
+        var hosts = Settings is null ? [] : AcmeHost.Select(ClaimsIn(world), world.All<Namespace>(), IsLeftToUs);
         DeleteUnused([.. hosts.Select(host => host.SecretName)]);
         var states = hosts.Where(host => host.Problem is null)
             .Select(host => (Host: host, State: HostState.Of(Find(host.SecretName)))).ToList();
@@ -66,6 +67,10 @@ internal sealed class AcmeSweep
         BuiltInIngress.Select(world.All<IngressView>(), world.All<IngressClassView>(), world.Settings),
         world.Settings, world.All<Namespace>(),
         world.All<Lease>(BuiltInIngress.Namespace));
+
+    // Where cert-manager is installed, it creates the Secret.
+    private bool IsLeftToUs(string? @namespace, string secret) => _world.Get<Secret>(@namespace, secret) is null
+        && _world.Get<CustomResourceDefinition>(null, "certificates.cert-manager.io") is null;
 
     private bool IsDue(
         AcmeHost host, HostState state, AcmeSettings settings, OrderBudget budget, List<string[]?> proxies)

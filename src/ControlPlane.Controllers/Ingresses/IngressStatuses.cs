@@ -238,9 +238,19 @@ internal sealed class IngressStatuses
         foreach (var name in ingress.SecretNames)
         {
             if (_world.Get<Secret>(@namespace, name)?.Data?.ContainsKey("tls.crt") == true) continue;
+            if (HasStandIns(ingress, name)) continue;
             yield return ("MissingCertificate", $"Secret {name} is missing or has no tls.crt; create it with: "
                 + $"kubectl create secret tls {name} --cert FILE --key FILE");
         }
+    }
+
+    private bool HasStandIns(IngressView ingress, string secret)
+    {
+        if (!AcmeHost.IsForCertManager(ingress) || AcmeSettings.Of(_classes) is null) return false;
+        var hosts = ingress.Spec.Tls!.Where(tls => tls.SecretName == secret)
+            .SelectMany(tls => tls.Hosts?.Any() == true ? tls.Hosts : ingress.Hosts);
+        return hosts.Select(host => _world.Get<Secret>(BuiltInIngress.Namespace, AcmeHost.SecretNameOf(host)))
+            .All(standIn => standIn?.Data?.ContainsKey("tls.crt") == true);
     }
 
     private static IEnumerable<(string?, string Host, string? Path, bool IsExact)> PathsOf(IngressView ingress) =>

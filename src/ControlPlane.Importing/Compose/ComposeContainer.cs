@@ -110,7 +110,7 @@ internal static class ComposeContainer
 
     private static void ReadPrivileges(ImportedContainer main, SourceField service)
     {
-        main.SetUser(service["user"]);
+        main.SetUserByNameOrId(service["user"]);
         main.Json.Set("securityContext.privileged", service["privileged"].Flag)
             .Set("securityContext.readOnlyRootFilesystem", service["read_only"].Flag);
         foreach (var name in service["cap_add"].Texts) main.ChangeCapability("add", name);
@@ -159,5 +159,11 @@ internal static class ComposeContainer
         main.Json["readinessProbe"] = Map(("exec.command", command), ("failureThreshold", check["retries"].Integer),
             ("periodSeconds", check["interval"].DurationSeconds() ?? 30),
             ("timeoutSeconds", check["timeout"].DurationSeconds() ?? 30));
+
+        // Until its first success, the check runs often. It never restarts the container.
+        if (check["start_period"].DurationSeconds() is not > 0) return;
+        main.Json["startupProbe"] = main.Json["readinessProbe"]!.DeepClone().AsObject()
+            .Set("periodSeconds", Math.Max(1, check["start_interval"].DurationSeconds() ?? 5))
+            .Set("failureThreshold", int.MaxValue);
     }
 }

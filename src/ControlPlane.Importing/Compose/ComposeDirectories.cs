@@ -13,7 +13,9 @@ internal sealed class ComposeDirectories
     private readonly string _file;
     private readonly string? _home;
 
-    public ComposeDirectories(string file, List<SourceField> services, ComposeVariables variables)
+    /// <param name="homes">See <see cref="ComposeIncludes.Homes"/>.</param>
+    public ComposeDirectories(
+        string file, List<SourceField> services, ComposeVariables variables, Dictionary<string, string> homes)
     {
         _file = file;
         _home = variables["HOME"];
@@ -22,11 +24,20 @@ internal sealed class ComposeDirectories
             foreach (var volume in service["volumes"].Items)
             {
                 if (variables.IsIncomplete(volume.IsObject ? volume["source"] : volume)) continue;
-                if (WritableBindOf(volume) is not var (source, target) || !HoldsData(service, source, target)) continue;
+                if (WritableBindOf(volume) is not var (source, target)) continue;
+
+                // An included service keeps the claim that it gets if its file is imported alone.
+                var own = Normalize(source);
+                if (homes.TryGetValue(service.Name, out var home) && source is ['.', ..] && !source.Contains('\0'))
+                {
+                    own = Normalize(Path.GetRelativePath(home, SourceFiles.Beside(file, source)));
+                }
+
+                if (!HoldsData(service, own, source, target)) continue;
 
                 // Many projects have a ./data, so the name has the service. It must not change between releases.
-                var path = Normalize(source);
-                _claimByPath.TryAdd(path, $"{NameFor($"{service.Name}-{path}", PrefixLengthMax)}-{HashOf(path)}");
+                var claim = $"{NameFor($"{service.Name}-{own}", PrefixLengthMax)}-{HashOf(own)}";
+                _claimByPath.TryAdd(Normalize(source), claim);
             }
         }
     }
@@ -75,9 +86,9 @@ internal sealed class ComposeDirectories
     }
 
     // A claim over the app's own code would keep its first version through every update.
-    private bool HoldsData(SourceField service, string source, string target)
+    private bool HoldsData(SourceField service, string ownPath, string source, string target)
     {
-        var containsProject = Normalize(source).Split('/')[^1] is "" or ".." or "~";
+        var containsProject = ownPath.Split('/')[^1] is "" or ".." or "~";
         return !containsProject && !IsFile(source, target) && !(service["build"].Exists && HasContent(source));
     }
 

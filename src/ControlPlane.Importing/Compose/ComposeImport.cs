@@ -16,6 +16,8 @@ internal sealed partial class ComposeImport
     private const int DependentRetries = 6;
 
     private readonly SortedSet<string> _unset = new(StringComparer.Ordinal);
+    private readonly List<string> _inactive = [];
+    private readonly ComposeIncludes _includes;
     private readonly ComposeVariables _variables;
     private readonly List<SourceField> _services;
     private readonly string? _projectName;
@@ -24,10 +26,16 @@ internal sealed partial class ComposeImport
     public ComposeImport(
         JsonObject document, string file, ICollection<string> warnings, Func<string, string?> environment)
     {
-        ComposeMerge.ResolveExtends(document, file, warnings);
-        var path = SourceFiles.Beside(file, ".env");
-        var defaults = new ComposeVariables(environment, _unset).ReadFile(new(null, file, warnings), path);
-        _variables = new(name => environment(name) ?? defaults?.GetValueOrDefault(name)
+        _includes = new(warnings);
+        _includes.Resolve(document, file);
+        var defaults = new Dictionary<string, string>();
+        foreach (var path in _includes.EnvFiles.Append(SourceFiles.Beside(file, ".env")))
+        {
+            var values = new ComposeVariables(environment, _unset).ReadFile(new(null, file, warnings), path);
+            foreach (var (name, value) in values ?? []) defaults[name] = value;
+        }
+
+        _variables = new(name => environment(name) ?? defaults.GetValueOrDefault(name)
             ?? (name == ProjectNameVariable ? _projectName : null), _unset);
         Project = new(document, file, warnings) { Interpolate = _variables.Substitute, Losses = [] };
         var project = (Project["name"].IsObject ? null : Project["name"].Text)
@@ -48,8 +56,7 @@ internal sealed partial class ComposeImport
     /// <param name="volumeByClaim">See <see cref="ComposeMounts"/>.</param>
     public IEnumerable<JsonObject> Convert(Dictionary<string, string> volumeByClaim)
     {
-        foreach (var included in Project["include"].Items) included.ReportLoss("its services; import that file too");
-        Project["networks"].LeaveOut("all pods share one network; separate them with a NetworkPolicy");
+        Project["networks"].LeaveOut("the project has one network, in which all of its services reach each other");
         // They only hold YAML anchors, whose content is converted where it is used.
         foreach (var extension in Project.Members.Where(member => member.Name.StartsWith("x-"))) extension.MarkRead();
         var aliases = _services.SelectMany(service => service["links"].Items).ToLookup(
@@ -62,7 +69,10 @@ internal sealed partial class ComposeImport
             throw twin.Error($"becomes {name}, as the service {owners[name].Name} does; rename one");
         }
 
-        var directories = new ComposeDirectories(Project.File, _services, _variables);
+        var directories = new ComposeDirectories(Project.File, _services, _variables, _includes.Homes);
+
+        // First, so that no pod starts unprotected.
+        if (_services.Count > 0) yield return ComposePolicies.ForProject(Project, _services);
         foreach (var service in order.Sorted())
         {
             var main = ComposeContainer.Add(new(NameFor(service.Name), service), service, _variables);
@@ -73,7 +83,8 @@ internal sealed partial class ComposeImport
             foreach (var manifest in ComposeNetwork.Read(main, service, aliases[service.Name]))
             {
                 var name = manifest.Text("metadata", "name");
-                if (owners.TryAdd(name, service) || owners[name] == service) manifests.Add(manifest);
+                if (manifest.Text("kind") != "Service") manifests.Add(manifest);
+                else if (owners.TryAdd(name, service) || owners[name] == service) manifests.Add(manifest);
                 else service.ReportLoss($"the host name {name}, which the service {owners[name].Name} has too");
             }
 
@@ -88,6 +99,12 @@ internal sealed partial class ComposeImport
             }
 
             foreach (var manifest in manifests.Append(workload)) yield return manifest;
+        }
+
+        if (_inactive.Count > 0)
+        {
+            Project.Warn($"{string.Join(", ", _inactive)}: not active, so no pods run. To run them, import with one "
+                + "of these profiles in COMPOSE_PROFILES");
         }
 
         if (_unset.Count == 0) yield break;
@@ -145,7 +162,7 @@ internal sealed partial class ComposeImport
         var profiles = service["profiles"].Texts;
         var active = _variables["COMPOSE_PROFILES"]?.Split(',') ?? [];
         if (profiles.Count == 0 || active.Intersect([.. profiles, "*"]).Any()) return true;
-        service["profiles"].Warn($"it gets no pods unless you import it with COMPOSE_PROFILES={profiles[0]}");
+        _inactive.Add($"services.{service.Name}.profiles");
         return false;
     }
 

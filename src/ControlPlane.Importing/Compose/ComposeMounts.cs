@@ -1,7 +1,9 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using System.Text.Unicode;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
@@ -12,7 +14,7 @@ namespace ControlPlane.Importing.Compose;
 /// <summary>Converts the volumes, secrets and configs of a Compose service.</summary>
 /// <param name="volumeByClaim">Docker's name of the volume behind each claim so far, in all imported files.</param>
 /// <param name="isSingle">Whether the service has at most one container.</param>
-internal sealed class ComposeMounts(ImportedContainer main, SourceField project, ComposeVariables variables,
+internal sealed partial class ComposeMounts(ImportedContainer main, SourceField project, ComposeVariables variables,
     ComposeDirectories directories, Dictionary<string, string> volumeByClaim, bool isSingle)
 {
     private const string Key = "content";
@@ -24,6 +26,9 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
 
     // Compose has no size, and a claim needs one.
     private const string ClaimSize = "1Gi";
+
+    // They label for SELinux, or tune Docker Desktop.
+    private static readonly string[] InertOptions = ["z", "Z", "cached", "delegated", "consistent"];
 
     private readonly List<JsonObject> _manifests = [];
     private readonly List<string> _filled = [];
@@ -66,7 +71,7 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         else if (volume.Required.Split(':') is [var source, ['/', ..] target, .. var rest])
         {
             var options = rest.SelectMany(list => list.Split(',')).ToList();
-            if (options.Except(["ro", "rw", "nocopy"]).Any())
+            if (options.Except(["ro", "rw", "nocopy", .. InertOptions]).Any())
             {
                 volume.Warn("left out: its options other than ro, rw and nocopy");
             }
@@ -206,6 +211,7 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         foreach (var (index, (path, content)) in files.Index())
         {
             manifest.ObjectOrNew("data")[$"file-{index}"] = Convert.ToBase64String(content);
+            CheckResolver(volume, $"{source.TrimEnd('/')}/{path}", content);
             var mode = ModeOf(Path.Combine(directory, path), content);
             settings.Include("items", Map(("key", $"file-{index}"), ("path", path), ("mode", mode)));
         }
@@ -235,6 +241,7 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
     private string AddNamedVolume(SourceField volume, string id)
     {
         var declared = project["volumes"][id];
+        if (declared["driver"].Mentions("\"local\"")) declared["driver"].MarkRead();
         var isExternal = declared["external"].IsObject || declared["external"].Flag == true;
         if (isExternal) declared["external"].Warn($"create the PersistentVolumeClaim {NameOf(declared)}");
         return AddClaim(
@@ -251,8 +258,10 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
 
         if (!isExternal)
         {
-            _manifests.Add(NewManifest("v1", "PersistentVolumeClaim", name,
-                Map(("accessModes", ListOf("ReadWriteOnce")), ("resources.requests.storage", ClaimSize))));
+            var claim = NewManifest("v1", "PersistentVolumeClaim", name,
+                Map(("accessModes", ListOf("ReadWriteOnce")), ("resources.requests.storage", ClaimSize)));
+            claim.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.EnforceSize] = "false";
+            _manifests.Add(claim);
         }
 
         return main.Pod.AddVolume(name, "persistentVolumeClaim", Map(("claimName", name)));
@@ -268,6 +277,7 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
         if (text is not null) content = Encoding.UTF8.GetBytes(text);
         else if (declared["file"].Text is { } file) content = ContentOf(declared, SourceFiles.Beside(use.File, file));
 
+        if (text is not null) CheckResolver(declared, "its content", content!);
         if (content is not null) AddFile(name, content, isSecret);
         else declared.ReportLoss($"its content is not here; run: kubectl create {type} {name} --from-file={Key}=…");
         var volume = isSecret ? main.Pod.AddVolume(null, "secret", Map(("secretName", name)))
@@ -288,9 +298,21 @@ internal sealed class ComposeMounts(ImportedContainer main, SourceField project,
     private static byte[]? ContentOf(SourceField field, string path)
     {
         var content = SourceFiles.ReadReferenced(path);
-        if (content is not null) field.Warn($"the manifests contain a read-only copy of {path}");
+        if (content is null) return null;
+        field.Warn($"the manifests contain a read-only copy of {path}");
+        CheckResolver(field, path, content);
         return content;
     }
+
+    private static void CheckResolver(SourceField field, string file, byte[] content)
+    {
+        if (!DockerResolver().IsMatch(Encoding.Latin1.GetString(content))) return;
+        field.ReportLoss($"Docker's resolver 127.0.0.11, which {file} names; remove that, or use the nameserver of the "
+            + "pod's /etc/resolv.conf, with full names such as SERVICE.NAMESPACE.svc.cluster.local");
+    }
+
+    [GeneratedRegex(@"^[^#\n]*\b127\.0\.0\.11\b", RegexOptions.Multiline)]
+    private static partial Regex DockerResolver();
 
     private static string NameOf(SourceField declared) => NameFor(GivenNameOf(declared) ?? declared.Name);
 

@@ -15,7 +15,7 @@ internal static partial class ComposeNetwork
 {
     private const int RangeLengthMax = 100;
 
-    /// <summary>Returns a headless Service for each of its names, and a load balancer for published ports.</summary>
+    /// <summary>Returns a headless Service for each of its names, and what opens its published ports.</summary>
     /// <param name="aliases">The names that the links of other services give it.</param>
     public static List<JsonObject> Read(ImportedContainer main, SourceField service, IEnumerable<string> aliases)
     {
@@ -35,11 +35,19 @@ internal static partial class ComposeNetwork
         // Server-side apply identifies a port by its number and protocol, so omit those that a host port repeats.
         var bound = main.Json.Items("ports").Where(port => port.Has("hostPort")).Select(KeyOf).ToHashSet();
         (main.Json["ports"] as JsonArray)?.RemoveAll(port => port!["hostPort"] is null && bound.Contains(KeyOf(port)));
+        if (ComposePolicies.ForPublished(main, published) is { } policy) services.Add(policy);
         if (published.Count == 0) return services;
+        var numbers = string.Join(", ", published.Select(port => port["port"]).Select(port => $"{port}").Distinct());
+        service["ports"].Warn($"{numbers} will be open on the nodes' inside addresses, and not on 127.0.0.1; they are "
+            + $"shown by: kubectl get service {pod.Name}-published");
 
         // Compose opens only the ports that the file names.
         var balancer = pod.ToService($"{pod.Name}-published", published)
             .Set("spec.type", "LoadBalancer").Set("spec.allocateLoadBalancerNodePorts", false);
+
+        // It also publishes them whatever the health check reports. Only Swarm's rolling update waits for that.
+        var ignoresHealth = main.Json.Has("readinessProbe") && !service["deploy"]["update_config"].Exists;
+        if (ignoresHealth) balancer.Set("spec.publishNotReadyAddresses", true);
         return [.. services, balancer];
 
         static string KeyOf(JsonNode port) => $"{port["containerPort"]}/{port["protocol"]}";

@@ -58,7 +58,10 @@ internal readonly record struct ProxyHeader(ProxyHeaderState State, int SizeByte
         if (words[1] == "UNKNOWN") return new(ProxyHeaderState.Valid, end + 1);
         if (words is not [_, var family, var from, var to, var fromPort, var toPort]) return Invalid;
         var source = EndPointOf(family, from, fromPort);
-        if (source is null || EndPointOf(family, to, toPort) is null) return Invalid;
+
+        // nginx names the family of the source, and the destination may have the other.
+        var destination = EndPointOf("TCP4", to, toPort) ?? EndPointOf("TCP6", to, toPort);
+        if (source is null || destination is null) return Invalid;
         return new(ProxyHeaderState.Valid, end + 1, source);
     }
 

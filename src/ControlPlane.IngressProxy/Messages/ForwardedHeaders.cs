@@ -27,8 +27,11 @@ internal sealed class ForwardedHeaders(IReadOnlyList<IPNetwork> trusted, IReadOn
         List<IPNetwork> RangesIn(string annotation) =>
         [
             .. builtIn.SelectMany(one => ListAnnotation.Split(one.Metadata.Annotations?.GetValueOrDefault(annotation)))
-                .Select(ApiAddresses.Range).OfType<IPNetwork>(),
+                .Select(RangeOf).OfType<IPNetwork>(),
         ];
+
+        static IPNetwork? RangeOf(string text) => ApiAddresses.Range(text)
+            ?? ApiAddresses.Range($"{text}/{(text.Contains(':') ? 128 : 32)}");
     }
 
     public bool IsTcpBalancer(IPAddress address) =>

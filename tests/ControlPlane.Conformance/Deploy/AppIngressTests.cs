@@ -126,7 +126,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
             ["-ec", $"set -- $(ip -o address show to {_pool.AddressOf(254)}); ip address add {source}/24 dev $2"]);
         Assert.True(added.ExitCode == 0, $"{added}");
         await admin.OkAsync("annotate", "ingressclass/controlplane",
-            $"controlplane.dev/proxy-protocol-from={source}/32", $"controlplane.dev/trusted-proxies={source}/32");
+            $"controlplane.dev/proxy-protocol-from={source}", $"controlplane.dev/trusted-proxies={source}/32");
         return new(_pool.Scratch, _pool.AddressOf(1), source);
     }
 

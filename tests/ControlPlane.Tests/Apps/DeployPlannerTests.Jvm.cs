@@ -25,6 +25,9 @@ public sealed partial class DeployPlannerTests
     [InlineData($"build.gradle=task stage(dependsOn: 'x')|{Wrapped}6.9-all.zip", "eclipse-temurin:11-jdk", "\" stage")]
     [InlineData($"build.gradle=sourceCompatibility = '1.8'|{Wrapped}9.1-bin.zip", "eclipse-temurin:17-jdk", "gradlew")]
     [InlineData($"build.gradle=// task stage|{GradleAt}8.4-bin.zip", "gradle:8-jdk17", "clean assemble\n")]
+    [InlineData($"build.gradle|{GradleAt}5.6.4-bin.zip", "gradle:5.6-jdk11", "clean assemble")]
+    [InlineData($"build.gradle=JavaLanguageVersion.of(25)|{GradleAt}8.14-bin.zip", "gradle:9-jdk25", "assemble")]
+    [InlineData("pom.xml|mvnw|.mvn/wrapper/maven-wrapper.properties=distributionSha256Sum=0", $"{Maven}21", "unzip")]
     [InlineData("settings.gradle|app/build.gradle=application {\nJavaLanguageVersion.of(25)", "gradle:jdk25", "Dist")]
     [InlineData("pom.xml|build.gradle|Procfile=web: build/install/a/bin/a", "gradle:jdk21", "installDist")]
     [InlineData($"{Play}\"2.8.20\")|build.gradle", $"{Maven}11", "sbt clean compile stage")]
@@ -40,7 +43,7 @@ public sealed partial class DeployPlannerTests
     }
 
     [Theory]
-    [InlineData($"{Jar}|Dockerfile")]
+    [InlineData("pom.xml|Dockerfile")]
     [InlineData($"{Jar}|Appfile.yaml=from: own/jre")]
     [InlineData($"{Jar}|Appfile.yaml=from: maven\nbuild: {{command: mvn package}}")]
     [InlineData($"{Jar}|Appfile.yaml=build: {{command: ''}}")]

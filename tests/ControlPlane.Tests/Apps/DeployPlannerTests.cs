@@ -279,6 +279,25 @@ public sealed partial class DeployPlannerTests : IDisposable
     public void A_Dockerfile_is_built_on_request_or_as_the_last_resort(string files) =>
         Assert.Equal(AppVersion.EntryPoint, Assert.IsType<DockerfilePlan>(Plan(files)).Processes[Procfile.Web]);
 
+    [Theory]
+    [InlineData("Gemfile", "web: bundle exec puma")]
+    [InlineData("pom.xml", "web: java -jar target/a.jar")]
+    public void In_any_language_a_Dockerfile_is_built_if_the_recipe_lacks_a_program(string manifest, string web)
+    {
+        const string Redis = "\nredis: redis-server";
+        Assert.Contains("has no redis-server", string.Concat(Plan($"{manifest}|Procfile={web}{Redis}").Warnings));
+        Assert.IsType<DockerfilePlan>(Plan("Dockerfile"));
+        Assert.IsType<LayerPlan>(Plan($"Procfile={web}"));
+    }
+
+    [Fact]
+    public void A_solution_with_two_web_projects_is_told_how_to_choose()
+    {
+        var error = Assert.Throws<InputException>(() => Plan($"a/A.csproj={WebSdk}|b/B.csproj={WebSdk}"));
+        Assert.Contains(".dockerignore line such as \"b/B.csproj\", to deploy A", error.Message);
+        Assert.Contains("A.dll", Plan(".dockerignore=b/B.csproj").Processes[Procfile.Web]);
+    }
+
     [Fact]
     public void An_app_keeps_its_Dockerfile_when_a_project_file_appears() =>
         Assert.IsType<DockerfilePlan>(Plan(Express, Plan("Dockerfile").Flags));

@@ -1,8 +1,17 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.ResourceQuotas;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Harness;
 using ControlPlane.Importing;
+using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Importing;
 
@@ -176,6 +185,155 @@ public sealed class ComposeTests : IDisposable
         Assert.Contains("one_data and two_data would share the claim data", Assert.Single(importer.Errors));
     }
 
+    [Fact]
+    public void Only_a_services_own_published_ports_are_open_outside_the_project()
+    {
+        var manifests = Import("""
+            services:
+              db: {image: i, ports: ["127.0.0.1:5432:5432"], expose: [8080]}
+              app: {image: i, ports: ["3000:8080", "192.0.2.1:53:5353/udp"]}
+            """);
+        var policies = manifests.FindAll(one => one.Text("kind") == "NetworkPolicy");
+        Assert.Same(manifests[0], policies[0]);
+        Assert.Equal(["app-network", "app-published"], policies.Select(one => one.Text("metadata", "name")));
+        var selector = policies[0].At("spec", "podSelector");
+        Assert.Equal(["app", "db"], selector.Items("matchExpressions").Single().Texts("values"));
+        var peer = policies[0].Items("spec", "ingress").Single().Items("from").Single();
+        Assert.True(JsonNode.DeepEquals(selector, peer["podSelector"]));
+        Assert.Equal(["8080/TCP", "5353/UDP"], policies[1].Items("spec", "ingress").Single().Items("ports")
+            .Select(port => $"{port["port"]}/{port["protocol"]}"));
+        Assert.Contains("3000 will be open on the nodes' inside addresses", Assert.Single(_warnings));
+    }
+
+    [Fact]
+    public async Task Applying_over_an_earlier_import_says_what_becomes_closed()
+    {
+        var api = ApiWith(ClusterFeature.NetworkPolicy);
+        var manifests = Import("services: {db: {image: i}}");
+        Assert.Empty(await api.WarningsOfAsync(NetworkPolicyView.Resource, manifests[0]));
+
+        manifests[^1].Metadata()["namespace"] = "default";
+        api.Create(Deployment.Resource, manifests[^1]);
+        var warnings = await api.WarningsOfAsync(NetworkPolicyView.Resource, manifests[0]);
+        Assert.StartsWith("this closes the unpublished ports of db", Assert.Single(warnings));
+    }
+
+    [Theory]
+    [InlineData(false, "false")]
+    [InlineData(true, "true")]
+    public void The_size_that_nobody_chose_is_enforced_only_under_a_quota(bool hasQuota, string isEnforced)
+    {
+        var api = ApiWith(ClusterFeature.VolumeQuotas);
+        var claim = Import("services: {a: {image: i, volumes: ['data:/d']}}")
+            .Single(one => one.Text("kind") == "PersistentVolumeClaim");
+        claim.Metadata()["namespace"] = "ns";
+        api.Create(PersistentVolumeClaim.Resource, claim);
+        if (hasQuota) api.Create(ResourceQuota.Resource, Json("""{"metadata": {"name": "q", "namespace": "ns"}}"""));
+
+        var volume = api.Create(PersistentVolume.Resource, Json("""
+            {"metadata": {"name": "v"}, "spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"},
+              "claimRef": {"namespace": "ns", "name": "data"},
+              "csi": {"driver": "controlplane.dev/local", "volumeHandle": "v", "volumeAttributes": {"node": "n"}}}}
+            """));
+
+        Assert.Equal(
+            isEnforced, volume.ToDocument().Text("metadata", "annotations", LocalVolumeAnnotations.EnforceSize));
+    }
+
+    [Fact]
+    public async Task An_absent_class_and_the_annotations_of_MetalLB_draw_warnings()
+    {
+        var api = ApiWith(ClusterFeature.LoadBalancer);
+        var manifests = Import("services: {a: {image: i, ports: ['80:80'], volumes: ['data:/d']}}");
+        var claim = manifests.Single(one => one.Text("kind") == "PersistentVolumeClaim");
+        claim["spec"]!["storageClassName"] = "local-path";
+        var service = manifests.Single(one => one.Text("spec", "type") == "LoadBalancer");
+        service.Metadata().ObjectOrNew("annotations")["metallb.io/loadBalancerIPs"] = "192.0.2.1";
+
+        Assert.Contains("no class \"local-path\"",
+            Assert.Single(await api.WarningsOfAsync(PersistentVolumeClaim.Resource, claim)));
+        Assert.StartsWith("metallb.io/loadBalancerIPs: has no effect",
+            Assert.Single(await api.WarningsOfAsync(Service.Resource, service)));
+    }
+
+    [Fact]
+    public void A_user_name_and_a_start_period_are_kept_and_health_does_not_close_a_port()
+    {
+        var manifests = Import("""
+            services:
+              a:
+                image: i
+                user: www-data:mail
+                ports: ["80:80"]
+                volumes: ["data:/d:z"]
+                healthcheck: {test: [CMD, up], interval: 2m, start_period: 30s}
+            volumes: {data: {driver: local}}
+            """);
+        var pod = PodOf("a", manifests);
+        Assert.Equal("www-data:mail", pod.Text("metadata", "annotations", AgentAnnotations.RunAsUser));
+        Assert.Equal(5, pod.Items("spec", "containers").Single().Number("startupProbe", "periodSeconds"));
+        var balancer = manifests.Single(one => one.Text("spec", "type") == "LoadBalancer");
+        Assert.True(balancer.Flag("spec", "publishNotReadyAddresses"));
+        Assert.Contains("will be open", Assert.Single(_warnings));
+    }
+
+    [Theory]
+    [InlineData("resolver 127.0.0.11 valid=5s;", true)]
+    [InlineData("# resolver 127.0.0.11;\nallow 127.0.0.110;", false)]
+    public void A_mounted_file_that_names_Dockers_resolver_is_reported(string content, bool isLost)
+    {
+        File.WriteAllText(_scratch["nginx.conf"], content);
+        Import("services: {a: {image: i, volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']}}");
+        Assert.Equal(isLost, _warnings[^1].Contains("lost: Docker's resolver"));
+    }
+
+    [Theory]
+    [InlineData("compose.yaml")]
+    [InlineData("compose.yaml", "parts/db.yaml")]
+    [InlineData("")]
+    public void An_included_file_has_its_own_directory_and_keeps_its_claims(params string[] paths)
+    {
+        Directory.CreateDirectory(_scratch["parts"]);
+        File.WriteAllText(_scratch["compose.yaml"], "include: [parts/db.yaml]\nservices: {db: {environment: [B=2]}}");
+        File.WriteAllText(_scratch["parts/db.yaml"],
+            "services: {db: {image: '${IMAGE}', env_file: db.env, volumes: ['./data:/d', './my.cnf:/my.cnf']}}");
+        File.WriteAllText(_scratch["parts/.env"], "IMAGE=db:1");
+        File.WriteAllText(_scratch["parts/db.env"], "A=1");
+        File.WriteAllText(_scratch["parts/my.cnf"], "x");
+
+        var whole = PodOf("db", ImportPaths(paths));
+
+        Assert.DoesNotContain(_warnings, warning => warning.Contains("lost:"));
+        var main = whole.Items("spec", "containers").Single();
+        Assert.Equal("db:1", main.Text("image"));
+        Assert.Equal(["A=1", "B=2"], main.Items("env").Select(one => $"{one["name"]}={one["value"]}"));
+        var alone = PodOf("db", ImportPaths(["parts/db.yaml"]));
+        Assert.Equal(alone.At("spec", "volumes")!.ToJsonString(), whole.At("spec", "volumes")!.ToJsonString());
+    }
+
+    [Fact]
+    public void A_cycle_of_includes_is_an_error()
+    {
+        File.WriteAllText(_scratch["a.yaml"], "include: [b.yaml]");
+        File.WriteAllText(_scratch["b.yaml"], "include: [a.yaml]");
+        var importer = new Importer(_ => null);
+        importer.AddPaths([_scratch.DirectoryPath]);
+        Assert.Contains("has a cycle", importer.Errors[0]);
+    }
+
+    private static JsonObject Json(string text) => JsonNode.Parse(text)!.AsObject();
+
+    private static TestApi ApiWith(ClusterFeature feature)
+    {
+        var api = new TestApi();
+        api.Create(Namespace.Resource, Json("""{"metadata": {"name": "kube-system"}}"""));
+        var features = new JsonObject { ["data"] = new JsonObject { [feature.Name] = "true" } };
+        features.Metadata()["name"] = ClusterFeature.Key.Name;
+        features.Metadata()["namespace"] = ClusterFeature.Key.Namespace;
+        api.Create(ConfigMap.Resource, features);
+        return api;
+    }
+
     private static JsonObject PodOf(string name, List<JsonObject> manifests) => manifests
         .Single(one => (one.Text("kind"), one.Text("metadata", "name")) == ("Deployment", name))
         .Object("spec", "template")!;
@@ -183,8 +341,13 @@ public sealed class ComposeTests : IDisposable
     private List<JsonObject> Import(params string[] files)
     {
         foreach (var (index, content) in files.Index()) File.WriteAllText(_scratch[$"{index}.yaml"], content);
+        return ImportPaths([.. files.Select((_, index) => $"{index}.yaml")]);
+    }
+
+    private List<JsonObject> ImportPaths(string[] paths)
+    {
         var importer = new Importer(name => name switch { "S" => "shell", "PWD" => "/home/me", _ => null });
-        importer.AddPaths([.. files.Select((_, index) => _scratch[$"{index}.yaml"])]);
+        importer.AddPaths([.. paths.Select(path => _scratch[path])]);
         var manifests = importer.Complete().ToList();
         Assert.Empty(importer.Errors);
         _warnings = importer.Warnings;

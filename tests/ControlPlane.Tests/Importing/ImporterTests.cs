@@ -160,7 +160,8 @@ public sealed class ImporterTests
 
         Assert.Empty(importer.Errors);
         Assert.Contains(importer.Warnings, line => line.Contains("package.json: left out"));
-        Assert.Equal(File.ReadAllText(scratch["base"]), manifests[0].Text("data", "content"));
+        Assert.Equal(File.ReadAllText(scratch["base"]),
+            manifests.First(manifest => manifest.Text("kind") == "ConfigMap").Text("data", "content"));
         Assert.Equal("i:7", ContainerOf(manifests[^1]).Text("image"));
         Assert.Equal(["TAG=7", "C=7\n", "D=$TAG\n#", "E=", "A=base", "B=override"],
             ContainerOf(manifests[^1]).Items("env").Select(variable => $"{variable["name"]}={variable["value"]}"));

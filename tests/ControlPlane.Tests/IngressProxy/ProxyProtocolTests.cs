@@ -20,6 +20,7 @@ public sealed class ProxyProtocolTests
     internal static readonly (string Header, string? Source)[] Headers =
     [
         (Visitor, "192.0.2.1:4660"),
+        ("PROXY TCP6 2001:db8::1 10.0.0.1 5 80\r\n", "[2001:db8::1]:5"),
         ("PROXY TCP6 2001:db8::1 ::ffff:10.0.0.1 65535 443\r\n", "[2001:db8::1]:65535"),
         ("PROXY UNKNOWN\r\n", null),
         ("PROXY UNKNOWN 192.0.2.1 10.0.0.1 1 2\r\n", null),

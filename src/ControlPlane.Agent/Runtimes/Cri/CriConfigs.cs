@@ -137,7 +137,7 @@ internal sealed class CriConfigs(string data)
         var own = container.SecurityContext;
         var shared = pod.Spec.SecurityContext;
         var security = NativeContainers.SecurityOf(pod, container);
-        var name = image.Program.User is { Length: > 0 } named ? named : "0";
+        var name = (AgentAnnotations.UserOf(pod, container) ?? image.Program.User) is [_, ..] named ? named : "0";
         var user = own?.RunAsUser ?? shared?.RunAsUser
             ?? (int.TryParse(name, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null);
         RunAs.RequireAllowed(pod, container, user);

@@ -250,7 +250,8 @@ internal sealed class NativeContainers(
         try
         {
             user = ContainerUser.Resolve(
-                wanted?.ToString(CultureInfo.InvariantCulture) ?? image.Program.User ?? "",
+                wanted?.ToString(CultureInfo.InvariantCulture) ?? AgentAnnotations.UserOf(pod, container)
+                    ?? image.Program.User ?? "",
                 (uint?)(own?.RunAsGroup ?? shared?.RunAsGroup),
                 root.ReadText("/etc/passwd"), root.ReadText("/etc/group"));
         }

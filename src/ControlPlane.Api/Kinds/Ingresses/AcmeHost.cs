@@ -39,10 +39,13 @@ public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses,
     public string Owner => Ingresses[0].Metadata.Namespace!;
 
     /// <summary>The Secret in <c>kube-system</c> with the host's certificate and order.</summary>
-    public string SecretName =>
-        SecretPrefix + (SecretPrefix.Length + Name.Length <= SecretNameLengthMax ? Name : Hash(Name));
+    public string SecretName => SecretNameOf(Name);
 
-    public bool IsRedirected => !ValuesOf(RedirectAnnotation).Contains("false");
+    public bool IsRedirected => !IsStandIn
+        && !ValuesOf(RedirectAnnotation).Concat(ValuesOf(IngressPolicy.Nginx + "ssl-redirect")).Contains("false");
+
+    /// <summary>Whether it stands in for a Secret of cert-manager. Its Ingress decides on the redirect.</summary>
+    internal bool IsStandIn { get; private init; }
 
     /// <summary>Changes when a user requests a renewal. Null if there is no request.</summary>
     public string? RenewalRequest =>
@@ -52,21 +55,34 @@ public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses,
         @namespace == BuiltInIngress.Namespace && name.StartsWith(SecretPrefix, StringComparison.Ordinal);
 
     /// <summary>Returns the served hosts that have no Secret in <c>spec.tls</c> and have not opted out.</summary>
-    public static List<AcmeHost> Select(IngressClaims claims, IEnumerable<Namespace> namespaces)
+    public static List<AcmeHost> Select(IngressClaims claims, IEnumerable<Namespace> namespaces) =>
+        Select(claims, namespaces, isMissing: (_, _) => false);
+
+    /// <summary>Also returns the hosts whose Secrets cert-manager should create, and that are all missing.</summary>
+    /// <param name="isMissing">Gets a Secret's namespace and name.</param>
+    internal static List<AcmeHost> Select(
+        IngressClaims claims, IEnumerable<Namespace> namespaces, Func<string?, string, bool> isMissing)
     {
         var domains = namespaces.ToDictionary(one => one.Metadata.Name, one => ListAnnotation.Split(
             one.Metadata.Annotations?.GetValueOrDefault(Namespace.IngressDomainsAnnotation)));
         var uses = from ingress in claims.Admitted
-                   let covered = ingress.TlsHosts()
+                   let named = ingress.TlsHosts()
+                   let covered = IsForCertManager(ingress) ? HostsWithSecret(ingress, isMissing) : named
                    let aliases = claims.WwwAliasesOf(ingress).Select(one => one.Alias)
                    from host in ingress.Hosts.Where(host => claims.Serves(ingress, host)).Concat(aliases)
                    where host != "" && !IsIn(host, "localhost")
-                   group (ingress, HasOwn: covered.Overlaps([host, IngressClaims.WildcardOf(host), ""])) by host;
+                   let patterns = (string[])[host, IngressClaims.WildcardOf(host), ""]
+                   group (ingress, HasOwn: covered.Overlaps(patterns), IsNamed: named.Overlaps(patterns)) by host;
         var hosts = new List<AcmeHost>();
         var counts = new Dictionary<string, int>();
-        foreach (var use in uses.Where(use => !use.Any(one => one.HasOwn)))
+
+        // Stand-ins come last, so that they take no other host's place within the limit.
+        foreach (var use in uses.Where(use => !use.Any(one => one.HasOwn)).OrderBy(use => use.Any(one => one.IsNamed)))
         {
-            var host = new AcmeHost(use.Key, [.. use.Select(one => one.ingress)], null);
+            var host = new AcmeHost(use.Key, [.. use.Select(one => one.ingress)], null)
+            {
+                IsStandIn = use.Any(one => one.IsNamed),
+            };
             if (host.ValuesOf(EnabledAnnotation).Contains("false")) continue;
             var count = counts.GetValueOrDefault(host.Owner);
             var problem = ProblemOf(host.Name, domains.GetValueOrDefault(host.Owner) ?? [], count);
@@ -76,6 +92,9 @@ public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses,
 
         return hosts;
     }
+
+    internal static string SecretNameOf(string host) =>
+        SecretPrefix + (SecretPrefix.Length + host.Length <= SecretNameLengthMax ? host : Hash(host));
 
     internal static void Validate(ObjectCheck ingress)
     {
@@ -87,6 +106,19 @@ public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses,
 
     public static string Hash(string text) =>
         Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)), 0, 16);
+
+    internal static bool IsForCertManager(IngressView ingress) => ingress.Metadata.Annotations is { } annotations
+        && (annotations.ContainsKey("cert-manager.io/issuer")
+            || annotations.ContainsKey("cert-manager.io/cluster-issuer")
+            || annotations.GetValueOrDefault("kubernetes.io/tls-acme") == "true");
+
+    private static HashSet<string> HostsWithSecret(IngressView ingress, Func<string?, string, bool> isMissing) =>
+    [
+        .. from tls in ingress.Spec.Tls ?? []
+           where tls.SecretName is not null && !isMissing(ingress.Metadata.Namespace, tls.SecretName)
+           from host in (tls.Hosts ?? []).DefaultIfEmpty("")
+           select host,
+    ];
 
     private static string? ProblemOf(string host, string[] domains, int earlierCount)
     {

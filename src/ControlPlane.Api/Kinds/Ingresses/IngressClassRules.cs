@@ -19,10 +19,13 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
     public override void Default(JsonObject document) =>
         document.Object("spec", "parameters")?.DefaultText("scope", "Cluster");
 
+    private static string? RangeProblemOf(string text) =>
+        IngressPolicy.RangeOf(text) is null ? ValueSyntax.Cidr(text) : null;
+
     internal override void Check(ObjectCheck document)
     {
-        ListAnnotation.Validate(document, IngressClassView.TrustedProxiesAnnotation, ValueSyntax.Cidr);
-        ListAnnotation.Validate(document, IngressClassView.ProxyProtocolAnnotation, ValueSyntax.Cidr);
+        ListAnnotation.Validate(document, IngressClassView.TrustedProxiesAnnotation, RangeProblemOf);
+        ListAnnotation.Validate(document, IngressClassView.ProxyProtocolAnnotation, RangeProblemOf);
         AcmeSettings.Validate(document);
         var spec = document.ChildOrEmpty("spec");
         if (!spec.Has("controller")) spec.Required("controller");

@@ -225,9 +225,7 @@ internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasN
 
     private HashSet<string>? ReadHttpsHosts()
     {
-        var wantsHttps = Read("ssl-redirect", text => text == "true",
-            $"true; to serve a host with an ACME certificate over HTTP, set {AcmeHost.RedirectAnnotation}=false",
-            _ineffective) is not null;
+        var wantsHttps = ReadFlag("ssl-redirect");
         if (ReadFlag("force-ssl-redirect")) return [""];
         return wantsHttps ? ingress.TlsHosts() : null;
     }

@@ -33,7 +33,7 @@ public sealed class FieldWarningTests
     [InlineData("ing", Route + "other, tls: [{hosts: [a.example]}]}", "ingressClassName")]
     [InlineData("pv", Volume + "}", "")]
     [InlineData("pv", Volume + ", persistentVolumeReclaimPolicy: Delete}", "persistentVolumeReclaimPolicy")]
-    [InlineData("pvc", Claim + ", storageClassName: disks, volumeMode: Block}", "")]
+    [InlineData("pvc", Claim + ", storageClassName: disks, volumeMode: Block}", "storageClassName")]
     [InlineData("pvc", Claim + "}", "")]
     [InlineData("pvc", Claim + ", dataSource: {kind: PersistentVolumeClaim, name: a}}", "dataSourceRef")]
     [InlineData("sc", "provisioner: controlplane.dev/local" + Class, "")]

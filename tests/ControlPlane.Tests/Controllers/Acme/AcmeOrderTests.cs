@@ -3,6 +3,7 @@ using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -216,6 +217,39 @@ public sealed class AcmeOrderTests : IDisposable
         _proxyReport = report;
         _settings = _settings.Clear();
         Assert.Empty(Sweep().Due);
+    }
+
+    [Fact]
+    public async Task An_Ingress_for_cert_manager_gets_a_certificate_while_nothing_else_supplies_one()
+    {
+        IngressTls[] tls = [new() { Hosts = ["a.test"], SecretName = "own" }];
+        Add("blue", "a.test", tls: tls);
+        Assert.Empty(Sweep().Due);
+
+        Add("blue", "a.test", Map("cert-manager.io/cluster-issuer", "le"), tls);
+        IResource[] suppliers =
+        [
+            new Secret { Metadata = new() { Namespace = "blue", Name = "own" } },
+            new CustomResourceDefinition { Metadata = new() { Name = "certificates.cert-manager.io" } },
+        ];
+        foreach (var supplier in suppliers)
+        {
+            _objects.Add(supplier);
+            Assert.Empty(Sweep().Due);
+            _objects.Remove(supplier);
+        }
+
+        Assert.False(Assert.Single(Sweep().Due).IsRedirected);
+        Assert.Equal(["a.test"], await RoundAsync());
+    }
+
+    [Theory]
+    [InlineData("true", true)]
+    [InlineData("false", false)]
+    public void The_annotation_of_ingress_nginx_turns_the_redirect_off(string value, bool isRedirected)
+    {
+        Add("blue", "a.test", Map("nginx.ingress.kubernetes.io/ssl-redirect", value));
+        Assert.Equal(isRedirected, Assert.Single(Sweep().Due).IsRedirected);
     }
 
     [Fact]
