@@ -17,10 +17,12 @@ using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Cri;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Agent.Streams;
+using ControlPlane.Agent.Transfers;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Agent.Volumes.External;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
@@ -49,12 +51,15 @@ internal sealed class HostAgentBuilder(
     private ResultStore Results =>
         field ??= new(_data, options.JobResultsBytes ?? new DriveInfo(_data).TotalSize / 20, _time);
 
+    private ApiConnection? Server => (_client as HttpResourceClient)?.Connection;
+
     public AgentParts Build(DeadlineQueue deadlines)
     {
         TenantDirectories.Protect(_data);
         var identity = CreateIdentity();
         var host = AddHostServices(identity);
-        var runtime = components.Add(CreateRuntime(host));
+        var files = components.Add(new TaskFiles(_data, Results, Server, host.Journal, tasks, _time));
+        var runtime = components.Add(CreateRuntime(host, files));
         var node = identity with
         {
             ReclaimObstacle = runtime.ReclaimObstacle,
@@ -66,8 +71,10 @@ internal sealed class HostAgentBuilder(
         // Before the runner, which reports the runs that ended while the agent was down.
         var history = new HistoryStore(_data);
         var retention = components.Add(CreateLogRetention(host, history));
-        var results = components.Add(new ResultRetention(Results, tasks));
-        var runner = AddPodRunner(host, runtime, node, deadlines);
+        var results = components.Add(new ResultRetention(Results, _data, Server, host.Journal, tasks));
+        var runner = AddPodRunner(host, runtime, node, deadlines, results);
+        files.Pods = runner;
+        Results.Running = () => runner.Actors.Where(actor => actor.Running().Any()).Select(actor => actor.Pod);
         retention.Pods = runner;
         runner.OnCommitted += retention.Observe;
         runner.OnEnding = results.Observe;
@@ -121,13 +128,17 @@ internal sealed class HostAgentBuilder(
         return new(kubelet, servers, info, journal, sources, network, logs, exporter, volumes, devices, registrar);
     }
 
-    private PodRunner AddPodRunner(HostServices host, IHostRuntime runtime, NodeIdentity node, DeadlineQueue deadlines)
+    private PodRunner AddPodRunner(
+        HostServices host, IHostRuntime runtime, NodeIdentity node, DeadlineQueue deadlines, ResultRetention results)
     {
         var status = components.Add(AgentParts.CreateStatusWriter(options, deadlines, runtime, [node]));
         status.HasMounts = host.Volumes.HasMounts;
         var probes = components.Add(new ProbeRunner(new ProcessProber(runtime.Access, _time, host.Journal), _time));
-        var admitter = components.Add(
-            new PodAdmitter(_client, name, runtime.ReclaimObstacle) { IsDeviceResource = host.Devices.Manages });
+        var admitter = components.Add(new PodAdmitter(_client, name, runtime.ReclaimObstacle)
+        {
+            IsDeviceResource = host.Devices.Manages,
+            Check = results.Check,
+        });
         var runner = new PodRunner(runtime, status, host.Journal, deadlines, _time, _logger, probes, admitter)
         {
             LogExporter = host.LogExporter,
@@ -221,9 +232,9 @@ internal sealed class HostAgentBuilder(
         };
     }
 
-    private IHostRuntime CreateRuntime(HostServices host)
+    private IHostRuntime CreateRuntime(HostServices host, TaskFiles files)
     {
-        var dependencies = CreateDependencies(host);
+        var dependencies = CreateDependencies(host, files);
         if (options.Runtime == AgentRuntime.Oci)
         {
             return new OciRuntime(options.ContainerdSocket, _data, host.Info.Read, host.Sources, dependencies,
@@ -234,7 +245,7 @@ internal sealed class HostAgentBuilder(
             options.LogSizeMaxBytes, CreateImageContainers(host), host.Network);
     }
 
-    private ContainerDependencies CreateDependencies(HostServices host)
+    private ContainerDependencies CreateDependencies(HostServices host, TaskFiles files)
     {
         NodeInterface[] interfaces =
         [
@@ -245,7 +256,8 @@ internal sealed class HostAgentBuilder(
         return new(_data, host.Sources, interfaces, host.Journal, host.Volumes)
         {
             Devices = new DeviceAllocator(_data, host.Devices, _time),
-            Results = Results,
+            Files = files,
+            LacksName = host.Network.LacksName,
             HasDeviceCgroup = options.Runtime == AgentRuntime.Oci,
         };
     }
@@ -307,6 +319,7 @@ internal sealed class HostAgentBuilder(
 
         // Set the rootless label even if false: labels that the agent omits are not removed from the node.
         return options.Labels.SetItem(RuntimeLabels.Runtime, runtime)
+            .SetItem(TaskSource.NodeLabel, "true")
             .SetItem(RuntimeLabels.Rootless, Rootless.IsActive ? "true" : "false");
     }
 

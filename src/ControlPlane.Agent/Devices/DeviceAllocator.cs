@@ -24,6 +24,13 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
 
     public bool AssignsGpus => inventory.Manages(NodeTable.GpuName);
 
+    /// <summary>Returns the IDs of the GPUs that a plug-in has given a pod, with commas, or null.</summary>
+    public static string? GpusOf(string data, string uid)
+    {
+        var ids = Load(data, uid).Where(one => one.Resource == NodeTable.GpuName).SelectMany(one => one.Ids).ToList();
+        return ids.Count == 0 ? null : string.Join(',', ids.Distinct());
+    }
+
     /// <summary>Returns the container's devices, which are ready for one start.</summary>
     /// <exception cref="DevicePendingException">Call again later.</exception>
     public async Task<List<DeviceAssignment>> PrepareAsync(Pod pod, string container, CancellationToken stopping)
@@ -135,7 +142,9 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
 
     private bool IsLive(string uid) => new PodDirectory(data, uid).LoadState() is { IsOver: false };
 
-    private List<DeviceAssignment> Load(string uid) =>
+    private List<DeviceAssignment> Load(string uid) => Load(data, uid);
+
+    private static List<DeviceAssignment> Load(string data, string uid) =>
         new PodDirectory(data, uid).DevicesFile is var file && File.Exists(file)
             ? [.. PodDevices.Parser.ParseFrom(File.ReadAllBytes(file)).Assignments] : [];
 }

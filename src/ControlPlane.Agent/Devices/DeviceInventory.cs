@@ -10,7 +10,9 @@ using Grpc.Core;
 namespace ControlPlane.Agent.Devices;
 
 /// <summary>A registered device plug-in and its latest list of devices.</summary>
-internal sealed class DeviceEndpoint(DevicePlugin.DevicePluginClient client, DeviceOptions options)
+/// <param name="isWithdrawn">Returns whether an administrator has taken a device out of use, by its ID.</param>
+internal sealed class DeviceEndpoint(
+    DevicePlugin.DevicePluginClient client, DeviceOptions options, Func<string, bool> isWithdrawn)
 {
     public DevicePlugin.DevicePluginClient Client => client;
 
@@ -22,7 +24,7 @@ internal sealed class DeviceEndpoint(DevicePlugin.DevicePluginClient client, Dev
     public TimeSpan? LostAt { get; set; }
 
     public IEnumerable<string> Healthy => (LostAt is null ? Devices ?? [] : [])
-        .Where(device => device.Health == "Healthy").Select(device => device.Id);
+        .Where(device => device.Health == "Healthy" && !isWithdrawn(device.Id)).Select(device => device.Id);
 }
 
 /// <summary>The resources that device plug-ins offer on this node. Thread-safe.</summary>
@@ -57,6 +59,9 @@ internal sealed partial class DeviceInventory : IPluginHandler
     /// <summary>Whether the cluster's feature switch has been seen on.</summary>
     public bool IsEnabled { get; set; }
 
+    /// <summary>The IDs of the devices that count as unhealthy, whatever their plug-in reports.</summary>
+    public IReadOnlyList<string> Withdrawn { get; set; } = [];
+
     public bool Manages(string resource) => _endpoints.ContainsKey(resource);
 
     /// <returns>Null unless the plug-in is connected and has listed its devices.</returns>
@@ -80,8 +85,8 @@ internal sealed partial class DeviceInventory : IPluginHandler
         try
         {
             var client = new DevicePlugin.DevicePluginClient(channel);
-            var endpoint = new DeviceEndpoint(
-                client, await client.GetDevicePluginOptionsAsync(new(), cancellationToken: cancellationToken));
+            var options = await client.GetDevicePluginOptionsAsync(new(), cancellationToken: cancellationToken);
+            var endpoint = new DeviceEndpoint(client, options, id => Withdrawn.Contains(id));
             lock (_endpoints)
             {
                 var names = string.Join('\n', _endpoints.Keys.Union([plugin.Name]));

@@ -21,6 +21,8 @@ internal sealed class DeviceRegistrar(
     string directory, DeviceInventory inventory, IResourceClient client, string node, IPodEventRecorder events,
     TaskSupervisor tasks, TimeProvider time) : Registration.RegistrationBase, IAgentComponent
 {
+    private const string WithdrawnAnnotation = "controlplane.dev/withdrawn-devices";
+
     private static readonly TimeSpan FeatureInterval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
@@ -30,6 +32,10 @@ internal sealed class DeviceRegistrar(
     private bool _isDisabled;
 
     public string? MissingFeature => _isDisabled ? ClusterFeature.DevicePlugins.Name : null;
+
+    public void OnNodeChanged(Node current) => inventory.Withdrawn =
+        current.Metadata.Annotations?.GetValueOrDefault(WithdrawnAnnotation)?.Split(',', StringSplitOptions.TrimEntries)
+        ?? [];
 
     public Task ServeAsync(CancellationToken stopping)
     {

@@ -55,6 +55,9 @@ internal sealed class HostNetworking(
     private bool _hasTunnel;
     private bool _needsForwarding;
     private DnsServer? _dnsServer;
+
+    /// <summary>Returns whether this node serves the cluster's DNS, and has no record for a name in it.</summary>
+    public bool LacksName(string name) => _dnsServer is not null && !_resolver.Resolves(name);
     private string? _warning;
     private readonly string _rangeFile = Path.Combine(data, "pod-range");
     private IPNetwork? _range = SavedPodCidr(data);

@@ -1,30 +1,85 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Agent.Devices;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Client.Http;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Results;
 
-/// <summary>Adds each finished task's output to the <see cref="ResultStore"/>, and deletes expired results.</summary>
-internal sealed class ResultRetention(ResultStore store, TaskSupervisor tasks) : IAgentComponent
+/// <summary>Adds each finished task's files to the <see cref="ResultStore"/>, and deletes them with its Job.</summary>
+/// <param name="server">Null if the agent has no HTTP connection.</param>
+internal sealed class ResultRetention(
+    ResultStore store, string data, ApiConnection? server, IPodEventRecorder events, TaskSupervisor tasks)
+    : IAgentComponent
 {
     private const string TaskName = "job-results";
 
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
 
     public void Start()
     {
         tasks.ForEach(TaskName, [store], _ => "results", one => one.Load());
-        tasks.Every(TaskName, Interval, () => tasks.ForEach(
-            TaskName, store.Expired(), old => $"{old.Result}", old => store.Delete(old.Namespace, old.Result)));
+        tasks.Every(TaskName, Interval, stopping => tasks.ForEachAsync(
+            TaskName, store.Expired().GroupBy(old => old.Namespace, old => old.Result), team => team.Key,
+            team => ExpireAsync(team.Key, team, stopping)));
+    }
+
+    /// <summary>See <see cref="PodAdmitter.Check"/>.</summary>
+    public PodRejection? Check(Pod pod)
+    {
+        if (store.CheckSpace(pod) is not { } rejection) return null;
+        var full = store.FullNamespaces().Select(name => $"{name} ({ByteSize.Format(store.UsedBytes(name))})");
+        events.RecordNodeWarning(rejection.Reason, "The node rejects tasks, because job results fill their space. At "
+            + $"the limit: {string.Join(", ", full.DefaultIfEmpty("no single namespace"))}; see --job-results-size");
+        return rejection;
     }
 
     /// <summary>See <see cref="PodRunner.OnEnding"/>. A failure does not affect the pod.</summary>
-    public void Observe(Pod pod, PodState state)
+    public PodState Observe(Pod pod, PodState state)
     {
-        // The purpose of such an eviction is to free the space.
-        if (state.FailedBy == StopCause.DiskShort) return;
+        if (store.OutputOf(pod) is not { } output) return state;
         var hasSucceeded = PodStatusDocument.PhaseOf(pod, state) == PodPhase.Succeeded && !pod.Metadata.IsBeingDeleted;
-        tasks.ForEach(TaskName, [pod], one => one.Metadata.Name, one => store.Add(one, hasSucceeded));
+        string? note;
+        try
+        {
+            // The purpose of such an eviction is to free the space.
+            note = state.FailedBy == StopCause.DiskShort
+                ? ResultFiles.DescribeAll(output, new PodDirectory(data, pod.Metadata.Uid).TaskChanges)
+                : store.Add(pod, hasSucceeded);
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            tasks.Report(TaskName, failure, pod.Metadata.Name);
+            note = $"the node could not store them: {failure.Message}";
+        }
+
+        var gpus = DeviceAllocator.GpusOf(data, pod.Metadata.Uid);
+        if (note is null && gpus == state.Gpus) return state;
+        return state with { FilesNotKept = note ?? state.FilesNotKept, Gpus = gpus };
+    }
+
+    // A Job's time to live counts from its own end, which can be long after that of a task.
+    private async Task ExpireAsync(string @namespace, IEnumerable<TaskResult> expired, CancellationToken stopping)
+    {
+        List<string> jobs = [];
+        try
+        {
+            var path = TaskSource.Path + QueryString.Of(("namespace", @namespace));
+            var listing = server is null ? null : await server.FetchAsync(
+                HttpMethod.Get, path, cancellationToken: stopping);
+            jobs = JsonNode.Parse(listing ?? "{}"u8.ToArray()).Texts("jobs");
+        }
+        catch (ApiException unknown) when (unknown.Status.Code is 403 or 404)
+        {
+            // A server of an earlier release, under which a result's own expiry decides.
+        }
+
+        foreach (var result in expired.Where(one => !jobs.Contains($"{one.JobUid}"))) store.Delete(@namespace, result);
     }
 }

@@ -1,35 +1,40 @@
 using System.Collections.Concurrent;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Platform;
-using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Results;
 
-/// <summary>Stores the output volumes of finished tasks as <c>results/NAMESPACE/ID</c>. Thread-safe.</summary>
-/// <param name="limitBytes">The size of a namespace's results from which its new tasks wait.</param>
+/// <summary>
+/// Stores a finished task's output volume as <c>results/NAMESPACE/ID</c>, and what it has written in its directory as
+/// <c>ID.changes</c>. Thread-safe.
+/// </summary>
+/// <param name="limitBytes">
+/// The size of a namespace's output from which its new tasks are rejected. Its changes may take as much again.
+/// </param>
 internal sealed class ResultStore(string data, long limitBytes, TimeProvider time)
 {
-    // Each file counts at least this much, which also bounds the inodes.
-    private const long EntryBytes = 4096;
-
     // All namespaces together get this many times the limit.
     private const int SharesMax = 4;
 
-    // As deep as an archive goes.
-    private const int DepthMax = 256;
+    // Of an index that resumes. The older one is for a user whose last run has spoiled its checkpoint.
+    private const int RunsMax = 2;
+
+    private const string ChangesSuffix = ".changes";
 
     private readonly string _root = Path.Combine(data, "results");
-    private readonly ConcurrentDictionary<(string Namespace, TaskResult Result), Lazy<long>> _sizes = [];
+    private readonly ConcurrentDictionary<(string Namespace, TaskResult Result), Lazy<Usage>> _sizes = [];
+
+    // Held while changes are measured against the capacity and added.
+    private readonly Lock _adding = new();
 
     public long LimitBytes => limitBytes;
 
-    public static long SizeOf(string directory) =>
-        Math.Max(DiskUsage.Of(directory), DiskUsage.EntriesOf(directory) * EntryBytes) + EntryBytes;
+    /// <summary>Returns the pods that have started and not ended.</summary>
+    public Func<IEnumerable<Pod>> Running { get; set; } = () => [];
 
     public void Load()
     {
@@ -37,51 +42,108 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         foreach (var entry in new DirectoryInfo(_root).GetDirectories().SelectMany(one => one.GetDirectories()))
         {
             if (TaskResult.Parse(entry.Name) is { } result) Register(entry.Parent!.Name, result);
+
+            // A crash, or an agent of an earlier release, has deleted only the output.
+            var isOrphan = entry.Extension == ChangesSuffix
+                && !Directory.Exists(entry.FullName[..^ChangesSuffix.Length]);
+            if (isOrphan) RecursiveDelete.Delete(entry.FullName);
         }
     }
 
     /// <summary>Returns the directory that a running pod writes, or null if its output is not kept.</summary>
-    public string? OutputOf(Pod pod) => Describe(pod) is null ? null
-        : new PodDirectory(data, pod.Metadata.Uid).Volume(JobMarkers.OutputVolume);
+    public string? OutputOf(Pod pod) => Describe(pod) is null ? null : DirectoryOf(pod).Volume(JobMarkers.OutputVolume);
 
-    /// <summary>Moves a finished pod's output into the store. Idempotent.</summary>
-    public void Add(Pod pod, bool hasSucceeded)
+    /// <summary>Moves a finished pod's files into the store. Idempotent.</summary>
+    /// <returns>A sentence that names the files which were not kept, or null.</returns>
+    public string? Add(Pod pod, bool hasSucceeded)
     {
-        if (OutputOf(pod) is not { } output || !Directory.Exists(output)) return;
+        if (OutputOf(pod) is not { } output) return null;
         var @namespace = pod.Metadata.Namespace!;
-        var result = Describe(pod)! with { HasSucceeded = hasSucceeded };
-        Sync(FileSyscalls.Open(output, FileSyscalls.DirectoryOnly), isDirectory: true, depth: 0);
-        AtomicFile.CreateDirectory(Path.Combine(_root, @namespace));
-        AtomicFile.PublishDirectory(output, PathOf(@namespace, result));
-        Register(@namespace, result);
-    }
+        var resumes = TaskSource.ResumedBy(pod.Metadata) is not null;
 
-    /// <exception cref="VolumeMountException">The pod's namespace, or the node, has reached its limit.</exception>
-    public void RequireSpace(Pod pod)
-    {
-        if (OutputOf(pod) is not { } output || Directory.Exists(output)) return;
-        if (_sizes.Values.Sum(size => size.Value) / SharesMax >= limitBytes)
+        // A part of the last run's files must not become the last run.
+        if (resumes && !DirectoryOf(pod).HasRun()) return null;
+        var result = Stored(@namespace).Find(one => $"{one.PodUid}" == pod.Metadata.Uid);
+        if (result is null)
         {
-            throw new VolumeMountException(JobMarkers.OutputVolume, "the results of all namespaces fill this node's "
-                + "space for them; run `controlplane job delete`, or ask for a larger --job-results-size");
+            if (!Directory.Exists(output)) return null;
+            result = Describe(pod)! with { HasSucceeded = hasSucceeded };
+            ResultFiles.Sync(output);
+            AtomicFile.CreateDirectory(Path.Combine(_root, @namespace));
         }
 
-        if (UsedBytes(pod.Metadata.Namespace!) < limitBytes) return;
-        throw new VolumeMountException(JobMarkers.OutputVolume, "the namespace's results have reached this node's "
-            + $"limit of {ByteSize.Format(limitBytes)}; fetch a finished job, and run `controlplane job delete`");
+        ResultFiles.RemoveUnkept(DirectoryOf(pod).TaskChanges);
+        ResultFiles.Sync(DirectoryOf(pod).TaskChanges);
+        lock (_adding)
+        {
+            // The pod's directory keeps the changes until this is repeated after a crash.
+            if (Directory.Exists(output)) AtomicFile.PublishDirectory(output, PathOf(@namespace, result));
+            Register(@namespace, result);
+            List<TaskResult> earlier = resumes ? EarlierRunsOf(@namespace, result) : [];
+            foreach (var old in earlier.Skip(RunsMax - 1)) Delete(@namespace, old);
+            return AddChanges(pod, result, earlier.FirstOrDefault());
+        }
     }
 
-    public long UsedBytes(string @namespace) =>
-        _sizes.Where(entry => entry.Key.Namespace == @namespace).Sum(entry => entry.Value.Value);
+    /// <summary>Returns why a new task must run elsewhere, or null.</summary>
+    public PodRejection? CheckSpace(Pod pod)
+    {
+        if (Describe(pod) is not { } own) return null;
+        var @namespace = pod.Metadata.Namespace!;
 
-    public List<TaskResult> List(string @namespace) =>
+        // A task must not wait for the files that it resumes from.
+        var source = TaskSource.ResumedBy(pod.Metadata);
+        var others = _sizes.Where(entry => source is null || entry.Key.Result.Index != own.Index
+            || (entry.Key.Result.JobUid != own.JobUid && $"{entry.Key.Result.JobUid}" != source.Uid));
+        var used = others.GroupBy(entry => entry.Key.Namespace, entry => entry.Value.Value.OutputBytes)
+            .ToDictionary(sizes => sizes.Key, sizes => sizes.Sum());
+        if (used.GetValueOrDefault(@namespace) >= limitBytes)
+        {
+            return new(JobMarkers.NoSpaceReason, "the namespace's results have reached this node's limit of "
+                + $"{ByteSize.Format(limitBytes)}; fetch a finished job, and run `controlplane job delete`");
+        }
+
+        // One namespace's excess is not charged to the others.
+        if (used.Values.Sum(bytes => Math.Min(bytes, limitBytes)) / SharesMax < limitBytes) return null;
+        return new(JobMarkers.NoSpaceReason, "the results of all namespaces fill this node's space for them; ask for a "
+            + "larger --job-results-size");
+    }
+
+    /// <summary>Returns the size of a namespace's stored output.</summary>
+    public long UsedBytes(string @namespace) =>
+        _sizes.Where(entry => entry.Key.Namespace == @namespace).Sum(entry => entry.Value.Value.OutputBytes);
+
+    /// <summary>Returns the namespaces whose output has reached the limit.</summary>
+    public List<string> FullNamespaces() =>
+        [.. _sizes.Keys.Select(key => key.Namespace).Distinct().Where(name => UsedBytes(name) >= limitBytes)];
+
+    public List<TaskResult> Stored(string @namespace) =>
         [.. _sizes.Keys.Where(key => key.Namespace == @namespace).Select(key => key.Result)];
 
-    /// <summary>Returns the directory of a stored result, or null.</summary>
-    public string? Find(string @namespace, string id) =>
-        TaskResult.Parse(id) is { } result && _sizes.ContainsKey((@namespace, result))
-            ? PathOf(@namespace, result) : null;
+    /// <summary>Returns the stored results, and the files of running tasks.</summary>
+    public List<TaskResult> List(string @namespace)
+    {
+        // In this order, so that a task that ends meanwhile is not missed.
+        var running = Running().Where(pod => pod.Metadata.Namespace == @namespace).Select(Describe)
+            .OfType<TaskResult>().Select(one => one with { IsRunning = true, ExpirySeconds = 0 }).ToList();
+        return [.. Stored(@namespace).UnionBy(running, result => result.PodUid)];
+    }
 
+    /// <summary>Returns the directories of a result, or null. That of the changes need not exist.</summary>
+    public (string Output, string Changes)? Find(string @namespace, string id)
+    {
+        if (TaskResult.Parse(id) is not { } wanted) return null;
+
+        // The task may have ended since it was listed.
+        var result = List(@namespace).Find(one => one.PodUid == wanted.PodUid && one.JobUid == wanted.JobUid
+            && one.Index == wanted.Index);
+        if (result is null) return null;
+        if (!result.IsRunning) return (PathOf(@namespace, result), PathOf(@namespace, result) + ChangesSuffix);
+        var directory = new PodDirectory(data, $"{result.PodUid}");
+        return (directory.Volume(JobMarkers.OutputVolume), directory.TaskChanges);
+    }
+
+    /// <summary>Returns the results that need not outlive their Job any more.</summary>
     public List<(string Namespace, TaskResult Result)> Expired()
     {
         var now = time.GetUtcNow().ToUnixTimeSeconds();
@@ -91,32 +153,55 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
     public void Delete(string @namespace, TaskResult result)
     {
         RecursiveDelete.Delete(PathOf(@namespace, result));
+        RecursiveDelete.Delete(PathOf(@namespace, result) + ChangesSuffix);
         _sizes.TryRemove((@namespace, result), out _);
     }
 
-    // After a power cut, an empty file must not pass for a result. syncfs would wait for other pods' writes too.
-    private static void Sync(int descriptor, bool isDirectory, int depth)
+    /// <param name="superseded">An earlier run whose changes yield to these, or null.</param>
+    private string? AddChanges(Pod pod, TaskResult result, TaskResult? superseded)
     {
-        if (descriptor < 0) return;
-        using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
-        if (isDirectory && depth < DepthMax)
-        {
-            foreach (var name in RecursiveDelete.NamesIn(descriptor))
-            {
-                var type = FileSyscalls.StatusOf(descriptor, name)?.Type;
-                if (type is not (FileStatus.RegularType or FileStatus.DirectoryType)) continue;
-                var inner = FileSyscalls.OpenAt(descriptor, name, Native.OpenReadOnly | FileSyscalls.NoFollow);
-                Sync(inner, type == FileStatus.DirectoryType, depth + 1);
-            }
-        }
-
-        RandomAccess.FlushToDisk(handle);
+        var @namespace = pod.Metadata.Namespace!;
+        var changes = DirectoryOf(pod).TaskChanges;
+        if (!Directory.Exists(changes)) return null;
+        var needsSpace = superseded is not null && ResultFiles.SizeOf(changes) > FreeForChanges(@namespace);
+        if (needsSpace) Delete(@namespace, superseded!);
+        var freeBytes = FreeForChanges(@namespace);
+        var note = ResultFiles.Trim(changes, freeBytes) is not { } names ? null
+            : $"{names} did not fit into the {ByteSize.Format(freeBytes)} that the namespace has left on the node; "
+                + "run `controlplane job delete` for old jobs, or write large files to a volume";
+        if (note is not null) File.WriteAllText(Path.Combine(changes, TaskResult.NoteFile), note);
+        if (!Directory.EnumerateFileSystemEntries(changes).Any()) return null;
+        AtomicFile.PublishDirectory(changes, PathOf(@namespace, result) + ChangesSuffix);
+        Register(@namespace, result);
+        return note;
     }
+
+    private long FreeForChanges(string @namespace)
+    {
+        var own = _sizes.Where(entry => entry.Key.Namespace == @namespace).Sum(one => one.Value.Value.ChangesBytes);
+        var all = _sizes.Values.Sum(size => size.Value.ChangesBytes);
+        return (long)Math.Max(0, Math.Min(limitBytes - own, ((double)limitBytes * SharesMax) - all));
+    }
+
+    // Newest first.
+    private List<TaskResult> EarlierRunsOf(string @namespace, TaskResult last) =>
+    [
+        .. Stored(@namespace).Where(one => one.JobUid == last.JobUid && one.Index == last.Index)
+            .Where(one => one.CreatedSeconds < last.CreatedSeconds).OrderByDescending(one => one.CreatedSeconds),
+    ];
+
+    private PodDirectory DirectoryOf(Pod pod) => new(data, pod.Metadata.Uid);
 
     private string PathOf(string @namespace, TaskResult result) => Path.Combine(_root, @namespace, $"{result}");
 
-    private void Register(string @namespace, TaskResult result) => _sizes[(@namespace, result)] =
-        new Lazy<long>(() => SizeOf(PathOf(@namespace, result)), LazyThreadSafetyMode.PublicationOnly);
+    private void Register(string @namespace, TaskResult result)
+    {
+        var path = PathOf(@namespace, result);
+        _sizes[(@namespace, result)] = new Lazy<Usage>(Measure, LazyThreadSafetyMode.PublicationOnly);
+
+        Usage Measure() => new(ResultFiles.SizeOf(path),
+            Directory.Exists(path + ChangesSuffix) ? ResultFiles.SizeOf(path + ChangesSuffix) : 0);
+    }
 
     private TaskResult? Describe(Pod pod)
     {
@@ -129,4 +214,6 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         var expiry = time.GetUtcNow().ToUnixTimeSeconds() + Math.Min(keepSeconds, JobMarkers.KeepSecondsMax);
         return new(job, index, HasSucceeded: false, metadata.CreationTimestamp.ToUnixTimeSeconds(), expiry, uid);
     }
+
+    private sealed record Usage(long OutputBytes, long ChangesBytes);
 }

@@ -59,6 +59,21 @@ internal sealed class VolumeArchiver
         return Convert.ToHexStringLower(digest.GetHashAndReset());
     }
 
+    /// <summary>Writes entries of open directories, each under the given path, without a top directory.</summary>
+    public static void WriteEntries(
+        IEnumerable<(int Parent, string Name, string Path)> entries, Stream archive, Action<int> onRead)
+    {
+        using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var archiver = new VolumeArchiver(archive, digest, onRead, missed: null, staging: null);
+        foreach (var (parent, name, path) in entries)
+        {
+            var entry = FileSyscalls.OpenAt(parent, name, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
+            if (entry != -Native.ErrNoSuchFile) archiver.Add(entry, path, depth: 1);
+        }
+
+        archiver._headers.Finish();
+    }
+
     /// <summary>Opens a directory of a volume, without following a symlink or entering another mount.</summary>
     public static SafeFileHandle OpenBelow(string volume, string subPath)
     {

@@ -51,7 +51,7 @@ internal sealed class VolumeTransfers(
     {
         try
         {
-            if (request.VolumeOperation is TaskResult.List or TaskResult.Export or TaskResult.Delete)
+            if (request.VolumeOperation is TaskResult.List or TaskResult.Delete || ExportsResult(request))
             {
                 await ServeResultsAsync(session, request);
                 return session.Progress with { Digest = "" };
@@ -83,24 +83,32 @@ internal sealed class VolumeTransfers(
         }
     }
 
+    private static bool ExportsResult(SessionRequest request) =>
+        request.VolumeOperation is TaskResult.Export or TaskResult.ExportRun;
+
     private async Task ServeResultsAsync(Session session, SessionRequest request)
     {
-        if (request.VolumeOperation == TaskResult.Export)
+        if (ExportsResult(request))
         {
-            var path = results.Find(request.Namespace, request.Volume!);
-            await ExportAsync(session, path ?? throw new IOException("the result has expired or was deleted"), ".");
+            var result = results.Find(request.Namespace, request.Volume!)
+                ?? throw new IOException("the result has expired or was deleted");
+            await StreamPipe.RunAsync(output => OnThreadAsync(() =>
+            {
+                ResultArchiver.Write(result, request.VolumeOperation == TaskResult.ExportRun, output, session.Advance);
+                return "";
+            }), input => session.Channel.SendArchiveAsync(input, session.Stop));
             return;
         }
 
-        var stored = results.List(request.Namespace);
         if (request.VolumeOperation == TaskResult.List)
         {
-            using var lines = new MemoryStream(Encoding.ASCII.GetBytes(string.Join('\n', stored)));
+            var ids = string.Join('\n', results.List(request.Namespace));
+            using var lines = new MemoryStream(Encoding.ASCII.GetBytes(ids));
             await session.Channel.SendArchiveAsync(lines, session.Stop);
             return;
         }
 
-        foreach (var result in stored.Where(one => $"{one.JobUid}" == request.Volume))
+        foreach (var result in results.Stored(request.Namespace).Where(one => $"{one.JobUid}" == request.Volume))
         {
             await Task.Run(() => results.Delete(request.Namespace, result), session.Stop);
         }
@@ -176,7 +184,7 @@ internal sealed class VolumeTransfers(
         OnThreadAsync(() => VolumeArchiver.Write(path, Stream.Null, session.Advance));
 
     // A copy blocks for minutes, which would starve the thread pool.
-    private static Task<string> OnThreadAsync(Func<string> work) =>
+    internal static Task<string> OnThreadAsync(Func<string> work) =>
         Task.Factory.StartNew(work, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     private sealed record Session(WebSocket Socket, CancellationToken Stop)

@@ -48,7 +48,7 @@ internal sealed class StorageLimitMonitor(
     private void LimitOutputs(ResultStore results, IEnumerable<PodActor> running)
     {
         var writers = running.Select(actor => (Actor: actor, Path: results.OutputOf(actor.Pod)))
-            .Where(one => Directory.Exists(one.Path)).Select(one => (one.Actor, Bytes: ResultStore.SizeOf(one.Path!)));
+            .Where(one => Directory.Exists(one.Path)).Select(one => (one.Actor, Bytes: ResultFiles.SizeOf(one.Path!)));
         foreach (var team in writers.GroupBy(one => one.Actor.Pod.Metadata.Namespace!))
         {
             var totalBytes = results.UsedBytes(team.Key) + team.Sum(one => one.Bytes);

@@ -44,8 +44,9 @@ internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider t
             PodReports.Path => ReportEndpoint.Access,
             UsageHistoryReport.Path => UsageHistoryEndpoint.AccessOf(http.Request),
             HistoryQuery.Path => LogHistoryEndpoint.AccessOf(http.Request),
-            TaskResult.Path => JobResultsEndpoint.AccessOf(http.Request),
             BackupHistoryList.Path => BackupHistoryEndpoint.AccessOf(http.Request),
+            TaskSource.Path when NodeScope.Of(caller) is not null => ReportEndpoint.Access,
+            TaskResult.Path or TaskSource.Path => JobResultsEndpoint.AccessOf(http.Request),
             ServiceTraffic.Path => TrafficEndpoint.AccessOf(http.Request),
             _ when NodeRestriction.IsForPod(caller, info.Verb, info.Group, info.Resource, http.Request) =>
                 info.Access with { Verb = "get" },

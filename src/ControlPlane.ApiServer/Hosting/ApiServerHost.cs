@@ -381,6 +381,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new UsageHistoryEndpoint(new UsageHistoryReader(pipeline, agents)),
             new LogHistoryEndpoint(new LogHistoryReader(pipeline, agents)),
             new JobResultsEndpoint(pipeline, sessions),
+            new TaskFilesEndpoint(pipeline, new JobResultsEndpoint(pipeline, sessions)),
             new TrafficEndpoint(pipeline),
             new BackupHistoryEndpoint(options.BackupHistories),
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),

@@ -30,6 +30,7 @@ internal sealed class RequestRouter(
     UsageHistoryEndpoint usageHistory,
     LogHistoryEndpoint logHistory,
     JobResultsEndpoint jobResults,
+    TaskFilesEndpoint taskFiles,
     TrafficEndpoint traffic,
     BackupHistoryEndpoint backupHistories,
     DiscoveryEndpoint discovery,
@@ -76,10 +77,10 @@ internal sealed class RequestRouter(
             return logHistory.ServeAsync(http);
         }
 
-        if (info.Path == TaskResult.Path)
+        if (info.Path is TaskResult.Path or TaskSource.Path)
         {
             origins.RequireAllowedOrigin(http);
-            return jobResults.ServeAsync(http);
+            return info.Path == TaskResult.Path ? jobResults.ServeAsync(http) : taskFiles.ServeAsync(http, caller);
         }
 
         if (info.Path == ServiceTraffic.Path)

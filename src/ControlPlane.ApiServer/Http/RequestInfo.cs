@@ -51,7 +51,7 @@ internal sealed class RequestInfo
     public bool IsLongRunning => IsResource
         ? Verb == "watch" || Subresource is "log" or "exec" or "attach" or "portforward" or "proxy"
         : Path.StartsWith("/hubs/", StringComparison.Ordinal) || (Path == ServerRoutes.PluginReviews && Verb == "get")
-            || ServerRoutes.IsRegistry(Path) || Path is HistoryQuery.Path or TaskResult.Path;
+            || ServerRoutes.IsRegistry(Path) || Path is HistoryQuery.Path or TaskResult.Path or TaskSource.Path;
 
     /// <summary>The attributes to authorize.</summary>
     public AccessRequest Access { get; private set; }

@@ -20,6 +20,9 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
     private readonly Lock _quota = new();
     private Dictionary<string, long>? _usedBytes;
 
+    /// <summary>Returns whether a namespace without a quota may upload only half of what the registry holds.</summary>
+    public Func<bool> HasShares { get; init; } = () => false;
+
     public bool IsInUse => Directory.Exists(options.Directory);
 
     public string PathOf(BlobId blob) => Path.Combine(_blobs, blob.NamespaceUid, blob.Hex);
@@ -57,8 +60,9 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
     }
 
     /// <exception cref="DistributionException">The quota is exhausted.</exception>
-    public BlobWriter Create(string namespaceUid) =>
-        new(this, namespaceUid, Path.Combine(_uploads, Guid.NewGuid().ToString()));
+    /// <param name="isUpload">False for a copy from another server, which a namespace's share must not prevent.</param>
+    public BlobWriter Create(string namespaceUid, bool isUpload = false) =>
+        new(this, namespaceUid, Path.Combine(_uploads, Guid.NewGuid().ToString())) { IsUpload = isUpload };
 
     /// <summary>Moves a verified file into place. Returns false, and leaves the file, if the blob exists.</summary>
     public bool TryPublish(string temporary, BlobId blob)
@@ -88,15 +92,17 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
 
     /// <summary>Checks that bytes would fit, without charging them.</summary>
     /// <exception cref="DistributionException">413 if they would not.</exception>
-    public void RequireSpace(string namespaceUid, long bytes)
+    public void RequireSpace(string namespaceUid, long bytes, bool isUpload = false)
     {
         lock (_quota)
         {
             var used = _usedBytes ??= Recover();
             var problem = FindShortage(used, namespaceUid, bytes);
+            if (isUpload) problem ??= FindExcess(used, namespaceUid, bytes);
             if (problem is null) return;
             throw new DistributionException(413, "DENIED", $"{problem}, or drop old releases with `controlplane app "
-                + "prune --keep N` and unused tags with `controlplane delete imagetag NAME`");
+                + "prune --keep N`, old jobs with `controlplane job delete` and unused tags with `controlplane delete "
+                + "imagetag NAME`");
         }
     }
 
@@ -117,6 +123,19 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
         }
     }
 
+    // The disk may be smaller than the quota.
+    private long ShareOf(Dictionary<string, long> used) => Math.Min(
+        options.QuotaBytes, used.Values.Sum() + new DriveInfo(_uploads).AvailableFreeSpace - options.FreeMinBytes) / 2;
+
+    private string? FindExcess(Dictionary<string, long> used, string namespaceUid, long bytes)
+    {
+        if (options.NamespaceQuotaBytes is not null || !HasShares()) return null;
+        var shareBytes = ShareOf(used);
+        return bytes <= shareBytes - used.GetValueOrDefault(namespaceUid) ? null
+            : $"the namespace's half of the registry, {ByteSize.Format(shareBytes)}, is exceeded: set "
+                + "--registry-namespace-quota";
+    }
+
     private string? FindShortage(Dictionary<string, long> used, string namespaceUid, long bytes)
     {
         if (bytes > options.QuotaBytes - used.Values.Sum())
@@ -134,11 +153,11 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
     }
 
     /// <exception cref="DistributionException">413 if the bytes do not fit.</exception>
-    public void Charge(string namespaceUid, long bytes)
+    public void Charge(string namespaceUid, long bytes, bool isUpload = false)
     {
         lock (_quota)
         {
-            RequireSpace(namespaceUid, bytes);
+            RequireSpace(namespaceUid, bytes, isUpload);
             Release(namespaceUid, -bytes);
         }
     }

@@ -22,6 +22,8 @@ internal sealed class BlobWriter : IDisposable
 
     public string NamespaceUid { get; }
 
+    public bool IsUpload { get; init; }
+
     public long Length { get; private set; }
 
     /// <summary>Whether the last append failed in reading its source. It can resume at <see cref="Length"/>.</summary>
@@ -33,7 +35,7 @@ internal sealed class BlobWriter : IDisposable
     public async Task AppendAsync(Stream source, long? expectedBytes, CancellationToken cancellationToken)
     {
         IsInterrupted = false;
-        _store.RequireSpace(NamespaceUid, expectedBytes ?? 0);
+        _store.RequireSpace(NamespaceUid, expectedBytes ?? 0, IsUpload);
         using var idle = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         await using var file = new FileStream(_path, FileMode.Append, FileAccess.Write, FileShare.Read, 0);
         var buffer = new byte[1 << 16];
@@ -44,7 +46,7 @@ internal sealed class BlobWriter : IDisposable
             var count = await source.ReadAtLeastAsync(buffer, buffer.Length, throwOnEndOfStream: false, idle.Token);
             IsInterrupted = false;
             if (count == 0) break;
-            _store.Charge(NamespaceUid, count);
+            _store.Charge(NamespaceUid, count, IsUpload);
             _chargedBytes += count;
             Length += count;
             _hash.AppendData(buffer, 0, count);

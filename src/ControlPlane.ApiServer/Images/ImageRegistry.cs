@@ -1,4 +1,5 @@
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Context;
@@ -35,7 +36,10 @@ public sealed class ImageRegistry
     {
         _context = pipeline.Context;
         _logger = logger;
-        _blobs = new(options, _context.Time);
+        _blobs = new(options, _context.Time)
+        {
+            HasShares = () => _context.Store.Latest.IsEnabled(ClusterFeature.RegistryShares),
+        };
         _replicator = new(_blobs, _context.Store, options, _context.Time, stopping);
         _tags = new(_context, new InProcessClient(pipeline));
         _uploads = new(_blobs, _replicator, _context.Time);

@@ -9,6 +9,12 @@ public sealed record ImageRegistryOptions(string Directory)
 {
     public const long DefaultQuotaBytes = 10L << 30;
 
+    /// <summary>
+    /// Returns the default of <c>--registry-quota</c>: a quarter of the disk, and so much that half of it is at least
+    /// <see cref="DefaultQuotaBytes"/>.
+    /// </summary>
+    internal static long QuotaFor(long diskBytes) => Math.Max(2 * DefaultQuotaBytes, diskBytes / 4);
+
     /// <summary>The limit on all blobs and uploads of this server.</summary>
     public long QuotaBytes { get; init; } = DefaultQuotaBytes;
 

@@ -30,7 +30,8 @@ internal sealed class UploadEndpoint(BlobStore blobs, BlobReplicator replicator,
                 $"the namespace has {IdlePerNamespaceMax} unfinished uploads; finish them or wait until they expire");
         }
 
-        return ServeAsync(http, repository, Guid.NewGuid().ToString(), blobs.Create(repository.NamespaceUid));
+        var writer = blobs.Create(repository.NamespaceUid, isUpload: true);
+        return ServeAsync(http, repository, Guid.NewGuid().ToString(), writer);
     }
 
     public async Task ContinueAsync(HttpContext http, ImageRepository repository, string id)

@@ -21,6 +21,7 @@ internal static class AdmissionPlugins
         new ReservedNameAdmission(),
         new KindAdmission(pipeline.Context),
         new RuntimeAnnotationAdmission(),
+        new TaskAdmission(pipeline.Authorizer),
         new PodSizeAdmission(),
         new LimitRangeAdmission(pipeline.Context.Values),
         new RunTimeAdmission(pipeline.Context.Values),
@@ -39,6 +40,7 @@ internal static class AdmissionPlugins
         new DatabaseAdmission(pipeline.Authorizer),
         new HoldAdmission(),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),
+        new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, TaskAdmission.RequiredLevel),
 
         // After the built-in checks, and before anything is allocated or charged.
         new PolicyParamAdmission(pipeline.Context, pipeline.Authorizer),

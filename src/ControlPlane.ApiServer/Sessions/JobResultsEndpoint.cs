@@ -51,12 +51,10 @@ internal sealed class JobResultsEndpoint(ApiPipeline pipeline, AgentSessions ses
             return;
         }
 
-        var nodes = await ListAsync(@namespace, stop);
+        var nodes = await ListAsync(@namespace, _ => true, stop);
 
         // After the results, so that those of a new Job do not look orphaned.
-        var jobs = await pipeline.ListAsync(
-            new(Selection.Parse(Job.Resource, @namespace, null, null), Freshness.Consistent), stop);
-        var uids = jobs.Records.Select(record => StoredObjects.ToDocument(record).Text("metadata", "uid")).ToHashSet();
+        var uids = await ListJobUidsAsync(@namespace, stop);
         if (deletes) await ForEachAsync(nodes, DeleteOrphansAsync, stop);
         var items = nodes.Select(node => node.ToJson(uids));
         http.Response.ContentType = "application/json";
@@ -72,14 +70,22 @@ internal sealed class JobResultsEndpoint(ApiPipeline pipeline, AgentSessions ses
         }
     }
 
-    private async Task<List<NodeResults>> ListAsync(string @namespace, CancellationToken stop)
+    public async Task<HashSet<string>> ListJobUidsAsync(string @namespace, CancellationToken stop)
+    {
+        var jobs = await pipeline.ListAsync(
+            new(Selection.Parse(Job.Resource, @namespace, null, null), Freshness.Consistent), stop);
+        return [.. jobs.Records.Select(record => StoredObjects.ToDocument(record).Text("metadata", "uid"))];
+    }
+
+    /// <param name="isAsked">Selects among the nodes that are not fenced.</param>
+    public async Task<List<NodeResults>> ListAsync(string @namespace, Func<Node, bool> isAsked, CancellationToken stop)
     {
         var selection = Selection.Parse(Node.Resource, null, $"!{Node.SimulatedLabel}", null);
         var stored = await pipeline.ListAsync(new(selection, Freshness.Consistent), stop);
 
         // The results of a fenced node count as lost.
         var nodes = stored.Records.Select(record => StoredObjects.ToDocument(record).Deserialize(Node.TypeInfo)!)
-            .Where(node => node.IsReady || !node.IsOutOfService)
+            .Where(node => node.IsReady || !node.IsOutOfService).Where(isAsked)
             .Select(node => new NodeResults(node.Metadata.Name)).ToList();
         await ForEachAsync(nodes, async node =>
         {
@@ -104,10 +110,18 @@ internal sealed class JobResultsEndpoint(ApiPipeline pipeline, AgentSessions ses
             throw ApiErrors.BadRequest($"result: \"{id}\" is not of this Job; list the results again");
         }
 
+        await SendAsync(http, @namespace, TaskResult.Export);
+    }
+
+    /// <summary>Responds with the <c>result</c> that the request names, which the caller has checked.</summary>
+    public async Task SendAsync(HttpContext http, string @namespace, string operation)
+    {
+        var request = http.Request;
         try
         {
             http.Response.ContentType = "application/gzip";
-            await TransferAsync(http.Request.Text("node"), @namespace, TaskResult.Export, id, http.Response.Body, stop);
+            await TransferAsync(request.Text("node"), @namespace, operation, request.Text("result"),
+                http.Response.Body, http.RequestAborted);
         }
         catch (Exception failure) when (failure is IOException or WebSocketException)
         {
@@ -155,7 +169,7 @@ internal sealed class JobResultsEndpoint(ApiPipeline pipeline, AgentSessions ses
         });
     }
 
-    private sealed record NodeResults(string Name)
+    internal sealed record NodeResults(string Name)
     {
         public List<TaskResult> Results { get; } = [];
 

@@ -1,13 +1,18 @@
 using System.Security.Cryptography;
 using System.Text;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Recipes;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
+using ControlPlane.Client;
 using ControlPlane.Images;
+using ControlPlane.Images.Layers;
 using ControlPlane.Images.Publishing;
 using ControlPlane.Images.Registries;
 using ControlPlane.Platform;
@@ -26,6 +31,16 @@ internal sealed class AppImageBuilder(
 
     /// <summary>Values of <see cref="DeployFlags.Dependencies"/> beside the current one, newest first.</summary>
     public IReadOnlyList<string> KnownDependencies { get; init; } = [];
+
+    /// <summary>The base image. If null, <see cref="PrepareAsync"/> chooses one, and sets this.</summary>
+    public PreparedImage? Basis { get; set; }
+
+    /// <summary>Adds the layers that go right below the directory's own.</summary>
+    public Func<PreparedImage, PreparedImage> AddData { get; init; } = image => image;
+
+    /// <summary>Returns whether the plan builds nothing, or only what needs no more than the source code.</summary>
+    public static bool InstallsApart(LayerPlan plan, string directory) => plan.BuildScript.Length == 0
+        || plan.Dependencies?.Files.All(path => new FileInfo(Path.Combine(directory, path)).LinkTarget is null) == true;
 
     /// <summary>Does what changes nothing in the cluster and takes little time.</summary>
     /// <returns>The app as far as it is known, and the step that builds it.</returns>
@@ -58,7 +73,7 @@ internal sealed class AppImageBuilder(
             && repository == $"{target.Registry}/{target.Repository}";
         var bases = new BaseImages(
             plan, isOwn ? current : null, name => ReadAsync("--from", name, stop), _terminal.Error);
-        var basis = await bases.ChooseAsync();
+        var basis = Basis ??= await bases.ChooseAsync();
         var baseName = bases.Describe(basis);
         app = app with { Flags = new Dictionary<string, string>(app.Flags) { [DeployFlags.Base] = baseName } };
         var user = app.UserId ?? (app.Defaults.ChoosesUser ? DefaultUserOf(basis, app.Port) : null);
@@ -69,16 +84,19 @@ internal sealed class AppImageBuilder(
 
         async Task<BuiltApp> BuildAsync()
         {
-            if (!app.Defaults.ReusesDependencies || plan.Dependencies is not { } step || step.Files.Any(IsLink))
+            if (!app.Defaults.ReusesDependencies || !InstallsApart(plan, request.Directory))
             {
                 return Finish(basis, await RunAsync(plan.BuildScript, source), isHome: true);
             }
 
-            var key = KeyOf(step, basis, user);
+            var step = plan.Dependencies!;
+            var top = step.ProjectScript is null ? source : await RunAsync(step.ProjectScript, source);
+            if (step.ProjectScript is not null) step = await WithRequirementsAsync(step, top, stop);
+            var key = KeyOf(step, basis, user, await ReadBuildVariablesAsync(app, stop));
             var installed = request.Rebuilds ? null : await FindDependenciesAsync(key, current, stop);
             if (installed is null)
             {
-                var inputs = publisher.Pack(request.Directory, step.Files, stop);
+                var inputs = publisher.Pack(request.Directory, DependencyStep.WithParents(step.Files), stop);
                 installed = basis.With(await RunAsync(step.Script, inputs));
                 await PushAsync(installed, stop);
             }
@@ -86,7 +104,7 @@ internal sealed class AppImageBuilder(
             // The registry keeps an image while an object names its digest.
             var value = $"{key}@{installed.Digest}";
             app = app with { Flags = new Dictionary<string, string>(app.Flags) { [DeployFlags.Dependencies] = value } };
-            return Finish(installed, source, isHome: true);
+            return Finish(installed, top, isHome: true);
         }
 
         async Task<DirectoryLayer> RunAsync(string script, DirectoryLayer input)
@@ -100,17 +118,42 @@ internal sealed class AppImageBuilder(
 
         BuiltApp Finish(PreparedImage below, DirectoryLayer layer, bool isHome)
         {
-            var image = below.With(layer, isHome).WithVariables(plan.Defaults, plan.Variables);
+            var image = AddData(below).With(layer, isHome).WithVariables(plan.Defaults, plan.Variables);
             return new(app with { Image = $"{Pin(image)}", UserId = user }, image);
         }
     }
 
-    private bool IsLink(string path) => new FileInfo(Path.Combine(request.Directory, path)).LinkTarget is not null;
+    private static async Task<DependencyStep> WithRequirementsAsync(
+        DependencyStep step, DirectoryLayer project, CancellationToken stop)
+    {
+        await using var tar = await project.OpenTarAsync(stop);
+        var reader = new LayerReader(tar);
+        var buffer = new byte[64 << 10];
+        var length = 0;
+        while (reader.Next() is { } entry)
+        {
+            if (entry.Name != $"{DirectoryLayer.Root}/{DependencyStep.RequirementsFile}") continue;
+            while (reader.Read(buffer.AsSpan(length)) is > 0 and var count) length += count;
+        }
 
-    private string KeyOf(DependencyStep step, PreparedImage basis, long? user)
+        var requirements = BuildRecipe.Quote(Encoding.UTF8.GetString(buffer, 0, length));
+        return step with { Script = $"requirements={requirements}\n{step.Script}" };
+    }
+
+    // With the Secret's UID, so that the key, which viewers can read, does not help to guess a value.
+    private async Task<string> ReadBuildVariablesAsync(AppVersion app, CancellationToken stop)
+    {
+        if (app.Settings.Build.Config is not [_, ..] names) return "";
+        var secret = await session.Cluster.Client.FindAsync(
+            new ResourceKey(Secret.Resource, app.Namespace, $"{app.Name}-env"), stop);
+        var data = secret?.ToDocument().At("data");
+        return string.Concat(names.Select(name => $"\0{secret?.Uid}\0{name}={data.Text(name)}"));
+    }
+
+    private string KeyOf(DependencyStep step, PreparedImage basis, long? user, string variables)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        hash.AppendData(Encoding.UTF8.GetBytes($"{basis.Digest}\0{user}\0{step.Script}"));
+        hash.AppendData(Encoding.UTF8.GetBytes($"{basis.Digest}\0{user}\0{step.Script}{variables}"));
         foreach (var path in step.Files)
         {
             hash.AppendData(Encoding.UTF8.GetBytes($"\0{path}\0"));

@@ -15,7 +15,7 @@ internal sealed class BaseImages(
 {
     private static readonly OfficialImage[] Official =
     [
-        new("python", "PYTHON_VERSION", 2, ["3"]),
+        new("python", "PYTHON_VERSION", 2, ["3"]) { Default = new(3, 13, 0) },
         new("node", "NODE_VERSION", 1, ["lts"]),
         new("ruby", "RUBY_VERSION", 2, ["latest", "slim", "3", "4"]),
         new("golang", "GOLANG_VERSION", 2, ["1"]),
@@ -56,12 +56,14 @@ internal sealed class BaseImages(
         var minimum = SeriesOf(plan.MinimumVersion);
         var kept = SeriesOf(VersionOf(await FindCurrentAsync()));
         if (kept < minimum || (int.TryParse(tag[0], out var major) && kept?.Major != major)) kept = null;
-        var wanted = kept ?? (offered < minimum ? minimum! : offered);
+        var usual = _official.Default < offered && _official.Default is { } mature ? mature : offered;
+        var wanted = kept ?? (usual < minimum ? minimum! : usual);
         if (wanted == offered) return null;
 
         var variant = tag[^1] is "slim" or "cli" ? $"-{tag[^1]}" : "";
         var name = $"{_official.Name}:{wanted.ToString(_official.SeriesLength)}{variant}";
-        var reason = kept is null ? "which the project needs" : "until the project names another version";
+        var reason = kept is null && wanted != usual ? "which the project needs"
+            : "until the project names another version";
         notes.WriteLine($"{plan.From} is now {VersionOf(newest)}; using {name}, {reason}");
         return name;
     }
@@ -95,5 +97,9 @@ internal sealed class BaseImages(
 
     /// <param name="Variable">Has the runtime's version.</param>
     /// <param name="MovingTags">Those of our choices that move on to each new series.</param>
-    private sealed record OfficialImage(string Name, string Variable, int SeriesLength, string[] MovingTags);
+    private sealed record OfficialImage(string Name, string Variable, int SeriesLength, string[] MovingTags)
+    {
+        /// <summary>The series of a new project, or null for the newest. Binary packages follow late.</summary>
+        public Version? Default { get; init; }
+    }
 }

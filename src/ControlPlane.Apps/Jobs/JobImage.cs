@@ -1,4 +1,5 @@
 using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Apps.Builds;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Recipes;
@@ -23,17 +24,22 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
     public const string BuildName = "job-run";
 
     /// <summary>Whether the user can write to the image's <c>$HOME</c>.</summary>
-    public bool HasHome { get; private init; }
+    public bool HasHome { get; init; }
 
     /// <inheritdoc cref="AppVersion.Launcher"/>
-    public string[] Launcher { get; private init; } = [];
+    public string[] Launcher { get; init; } = [];
 
     /// <inheritdoc cref="DeployFlags.Dependencies"/>
-    public string? Dependencies { get; private init; }
+    public string? Dependencies { get; init; }
 
-    /// <param name="known">See <see cref="AppImageBuilder.KnownDependencies"/>.</param>
+    /// <inheritdoc cref="JobMarkers.Base"/>
+    public string? Base { get; init; }
+
+    /// <summary>Where the tasks start, unless that is the root or unknown.</summary>
+    public string? Directory { get; init; }
+
     public static async Task<JobImage> PrepareAsync(
-        JobRequest job, Cluster cluster, Terminal terminal, IReadOnlyList<string> known, CancellationToken stop)
+        JobRequest job, Cluster cluster, Terminal terminal, CancellationToken stop)
     {
         var mirrors = ImagePush.ParseMirrors(job.Registries);
         using var publisher = await ImagePush.NewPublisherAsync(cluster, mirrors, terminal, stop);
@@ -46,7 +52,8 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
             Rebuilds = job.Rebuilds,
             OmitsGenerated = true,
         };
-        var (processes, settings) = AppDefinition.Read(request);
+        var definition = AppDefinition.Read(request);
+        var settings = definition.Settings;
         if (job.Image is { } given && !DeployPlanner.IsArchive(given))
         {
             var pinned = await PinAsync(publisher, ImagePush.ParseName("--image", given), terminal, stop);
@@ -58,7 +65,8 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
         // A job has no stored defaults, so the same command must keep choosing the same build.
         var defaults = DefaultsTable.Newest with { ChoosesBuildByProcesses = false };
         var project = new Project(job.Directory, files.Paths) { Defaults = defaults };
-        var plan = new DeployPlanner(request, project, processes, settings).Plan();
+        var plan = JobPlanner.Plan(request, project, definition);
+        if (job.Image is null) terminal.Error.WriteLines(plan.Report);
         terminal.Error.WriteLines(plan.Warnings.Concat(files.Warnings).Select(warning => $"warning: {warning}"));
         var target = ImagePush.ParseName("--namespace", $"{ImageTag.RegistryHost}/{cluster.Namespace}/{BuildName}");
         var store = new AppStore(cluster.Client, cluster.Namespace, BuildName);
@@ -69,19 +77,7 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
             Settings = settings,
             UserId = settings.UserId,
         };
-        using var builder = new AppImageBuilder(request, session, publisher, target, hasDefaultPort: false)
-        {
-            KnownDependencies = known,
-        };
-        var (_, buildAsync) = await builder.PrepareAsync(plan, files.Paths, app, current: null, stop);
-        var built = await buildAsync();
-        await builder.PushAsync(built.Image, stop);
-        return new(built.App.Image, built.App.UserId ?? AppBuild.DefaultUserId)
-        {
-            Launcher = built.App.Launcher,
-            HasHome = built.App.UserId is not null,
-            Dependencies = built.App.Flags.GetValueOrDefault(DeployFlags.Dependencies),
-        };
+        return await new JobImageBuilder(request, session, publisher, target).BuildAsync(plan, files.Paths, app, stop);
     }
 
     // The image is not copied: one with CUDA would fill the cluster's registry.

@@ -27,6 +27,8 @@ internal static class JobManifest
     private const string FailurePolicy =
         """{"rules": [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}]}""";
 
+    private const string RankZeroPolicy = """{"rules": [{"succeededIndexes": "0"}]}""";
+
     public static JsonObject Of(JobRequest request, string name, JobImage image)
     {
         var indexes = request.Indexes;
@@ -35,7 +37,9 @@ internal static class JobManifest
         {
             [RuntimeLabels.Runtime] = "images",
             [JobMarkers.KeepSeconds] = $"{keepSeconds}",
+            [JobMarkers.StopAll] = "true",
         };
+        if (image.Directory is { } directory) annotations[JobMarkers.KeepDirectory] = directory;
         var spec = new JsonObject
         {
             ["completionMode"] = "Indexed",
@@ -50,12 +54,17 @@ internal static class JobManifest
                 ["spec"] = PodSpecOf(request, image),
             },
         };
+        AddSources(spec.ObjectOrNew("template"), request);
+        if (request.LostAfter is { } lostAfter) SetLostAfter(spec.ObjectOrNew("template"), lostAfter);
         if (request.Nodes > 1) MakeGang(spec, name);
-        return NewJob(name, name, spec, indexes, image.Dependencies);
+        if (request.EndsWithRankZero) spec["successPolicy"] = JsonNode.Parse(RankZeroPolicy);
+        return NewJob(name, name, spec, indexes, image.Dependencies, image.Base);
     }
 
     /// <param name="stored">The document of the job's latest attempt.</param>
-    public static JsonObject RetryOf(SubmittedJob job, JsonObject stored, IndexSet indexes)
+    /// <param name="holders">The nodes that have, or may have, the last files of these tasks.</param>
+    public static JsonObject RetryOf(
+        SubmittedJob job, JsonObject stored, IndexSet indexes, RetryLimits limits, IEnumerable<string> holders)
     {
         var number = SubmittedJob.RetryOf(job.Latest) + 1;
         var attempt = $"{job.Name}-retry-{number}";
@@ -70,9 +79,22 @@ internal static class JobManifest
             labels.Remove($"batch.kubernetes.io/{label}");
         }
 
+        var pod = spec.ObjectOrNew("template").ObjectOrNew("spec");
+        if (limits.Time is { } time) pod["activeDeadlineSeconds"] = (long)time.TotalSeconds;
+        if (limits.Memory is { } memory) ContainerEdits.SetMemory(pod.Items("containers").First(), memory, memory);
+        if (TaskSource.Resumes(job.Latest))
+        {
+            var annotations = spec.ObjectOrNew("template").Metadata().ObjectOrNew("annotations");
+            var first = job.Attempts[0].Metadata;
+            annotations[TaskSource.Resume] = $"{new TaskSource(first.Name, first.Uid)}";
+            annotations.Remove(TaskSource.LastNodes);
+            if (string.Join(',', holders.Distinct()) is [_, ..] nodes) annotations[TaskSource.LastNodes] = nodes;
+        }
+
         if (job.IsGang) MakeGang(spec, attempt);
+        var basis = stored.TextOrNull("metadata", "annotations", JobMarkers.Base);
         var dependencies = stored.TextOrNull("metadata", "annotations", JobMarkers.Dependencies);
-        var retry = NewJob(job.Name, attempt, spec, indexes, dependencies);
+        var retry = NewJob(job.Name, attempt, spec, indexes, dependencies, basis);
         retry.Metadata().ObjectOrNew("annotations")[JobMarkers.Retry] = $"{number}";
         return retry;
     }
@@ -116,7 +138,7 @@ internal static class JobManifest
     }
 
     private static JsonObject NewJob(
-        string name, string attempt, JsonObject spec, IndexSet indexes, string? dependencies)
+        string name, string attempt, JsonObject spec, IndexSet indexes, string? dependencies, string? basis)
     {
         spec.ObjectOrNew("template").Metadata().ObjectOrNew("labels")[JobMarkers.NameLabel] = name;
         var job = NewObject(Job.Resource, attempt, name, spec);
@@ -124,6 +146,7 @@ internal static class JobManifest
         var skipped = IndexSet.Below(spec["completions"]!.GetValue<int>()).Except(indexes);
         if (skipped.Count > 0) annotations[JobMarkers.SkippedIndexes] = $"{skipped}";
         if (dependencies is not null) annotations[JobMarkers.Dependencies] = dependencies;
+        if (basis is not null) annotations[JobMarkers.Base] = basis;
         return job;
     }
 
@@ -151,6 +174,7 @@ internal static class JobManifest
 
         // The Job's own deadline would also count the wait.
         if (request.Time is { } time) pod["activeDeadlineSeconds"] = (long)time.TotalSeconds;
+        if (request.Grace is { } grace) pod["terminationGracePeriodSeconds"] = (long)grace.TotalSeconds;
         AppVersion.SetUser(pod, container, image.UserId);
         Mount(JobMarkers.OutputVolume, OutputPath, "emptyDir", []);
         Mount("shm", "/dev/shm", "emptyDir", new JsonObject { ["medium"] = "Memory" });
@@ -160,6 +184,7 @@ internal static class JobManifest
             Mount($"volume-{index}", volume.Path, "persistentVolumeClaim", claim);
         }
 
+        foreach (var (index, input) in request.Inputs.Index()) Mount($"input-{index}", input.Path, "emptyDir", []);
         return pod;
 
         void Mount(string name, string path, string type, JsonObject source)
@@ -167,6 +192,34 @@ internal static class JobManifest
             ContainerEdits.SetItem(pod, "volumes", name, type, source);
             ContainerEdits.SetItem(container, "volumeMounts", name, "mountPath", path);
         }
+    }
+
+    private static void AddSources(JsonObject template, JobRequest request)
+    {
+        if (!request.Resumes && request.Inputs.Count == 0) return;
+        var annotations = template.Metadata().ObjectOrNew("annotations");
+        if (request.Resumes) annotations[TaskSource.Resume] = TaskSource.OwnJob;
+        var inputs = request.Inputs.Select(
+            (input, index) => KeyValuePair.Create($"input-{index}", new TaskSource(input.Job, Uid: "")));
+        if (request.Inputs.Count > 0) annotations[TaskSource.Inputs] = TaskSource.FormatInputs(inputs);
+
+        // An agent of an earlier release would start the task without the files.
+        template.ObjectOrNew("spec")["nodeSelector"] = new JsonObject { [TaskSource.NodeLabel] = "true" };
+    }
+
+    private static void SetLostAfter(JsonObject template, TimeSpan time)
+    {
+        var isNever = time == Timeout.InfiniteTimeSpan;
+        var seconds = (long)time.TotalSeconds;
+        template.Metadata().ObjectOrNew("annotations")[JobMarkers.LostAfterSeconds] = isNever ? "never" : $"{seconds}";
+        var toleration = new JsonObject
+        {
+            ["key"] = "node.kubernetes.io/unreachable",
+            ["operator"] = "Exists",
+            ["effect"] = "NoExecute",
+            ["tolerationSeconds"] = seconds,
+        };
+        if (!isNever) template.ObjectOrNew("spec")["tolerations"] = new JsonArray(toleration);
     }
 
     private static JsonObject ContainerOf(JobRequest request, JobImage image)
@@ -199,7 +252,7 @@ internal static class JobManifest
         SetVariable(container, "OUTPUT_DIR", OutputPath);
         SetVariable(container, "PYTHONUNBUFFERED", "1");
 
-        // The user is in no passwd file, where PyTorch would look for its name and its cache.
+        // For PyTorch's cache. An agent of an earlier release adds no entry to the passwd file.
         SetVariable(container, "USER", "job");
         if (!image.HasHome) SetVariable(container, "HOME", "/tmp");
         SetVariable(container, "PET_NPROC_PER_NODE", $"{Math.Max(1, request.Gpus)}");
@@ -237,6 +290,8 @@ internal static class JobManifest
         var rules = pod.ObjectOrNew("affinity").ObjectOrNew("podAntiAffinity");
         rules["requiredDuringSchedulingIgnoredDuringExecution"] = new JsonArray(term);
         var container = pod.Items("containers").First();
+        spec.ObjectOrNew("template").Metadata().ObjectOrNew("annotations")[JobMarkers.AwaitHost] =
+            $"{attempt}-0.{name}";
         SetVariable(container, "MASTER_ADDR", $"{attempt}-0.{name}");
         SetVariable(container, "PET_MASTER_ADDR", $"{attempt}-0.{name}");
     }

@@ -16,6 +16,13 @@ internal static class JobPreflight
         JobRequest request, JobStore store, TerminalWriter warnings, CancellationToken stop)
     {
         if (await store.FindPoolAsync(stop) is { } pool) RequireFit(request, pool);
+        foreach (var input in request.Inputs)
+        {
+            var source = await store.GetAsync(input.Job, stop);
+            if (!source.Latest.IsFailed) continue;
+            throw new UserException($"--input: job {input.Job} has failed; run `controlplane job retry {input.Job}`");
+        }
+
         foreach (var name in request.Secrets)
         {
             if (await store.Client.FindAsync(new(Secret.Resource, store.Namespace, name), stop) is not null) continue;

@@ -35,6 +35,18 @@ internal sealed record JobRequest(string Directory, IReadOnlyList<string> Comman
 
     public TimeSpan Keep { get; init; } = TimeSpan.FromDays(7);
 
+    /// <summary>Between SIGTERM and SIGKILL. Null for the default of pods.</summary>
+    public TimeSpan? Grace { get; init; }
+
+    /// <summary>Null for the cluster's default, and infinite for never.</summary>
+    public TimeSpan? LostAfter { get; init; }
+
+    public bool Resumes { get; init; }
+
+    public bool EndsWithRankZero { get; init; }
+
+    public IReadOnlyList<JobInput> Inputs { get; init; } = [];
+
     public string? Array { get; init; }
 
     public int? Parallel { get; init; }
@@ -76,6 +88,13 @@ internal sealed record JobRequest(string Directory, IReadOnlyList<string> Comman
     public static void RequireName(string name) =>
         Require(AppName.IsValid(name), $"the job's name \"{name}\" must have {AppName.Rule}");
 
+    public static void RequireLimits(TimeSpan? time, string? memory)
+    {
+        Require(memory is null || (Quantity.TryParse(memory, out var size) && size.Value >= 4 << 20),
+            $"--memory: \"{memory}\" is invalid; write at least 4Mi, such as 16Gi");
+        Require(time is null or { TotalSeconds: >= 1, TotalDays: <= 365 }, "--time must be from 1s to a year");
+    }
+
     /// <exception cref="InputException">A flag is invalid, or excludes another.</exception>
     public void Validate()
     {
@@ -90,9 +109,11 @@ internal sealed record JobRequest(string Directory, IReadOnlyList<string> Comman
         Require(Array is null || Nodes == 1, "--array and --nodes exclude each other; run one job for each item");
         Require(Quantity.TryParse(Cpus, out var cpus) && cpus > Quantity.Zero,
             $"--cpus: \"{Cpus}\" is invalid; write an amount such as 4 or 500m");
-        Require(Memory is null || (Quantity.TryParse(Memory, out var memory) && memory.Value >= 4 << 20),
-            $"--memory: \"{Memory}\" is invalid; write at least 4Mi, such as 16Gi");
-        Require(Time is null or { TotalSeconds: >= 1, TotalDays: <= 365 }, "--time must be from 1s to a year");
+        RequireLimits(Time, Memory);
+        Require(Grace is null or { TotalSeconds: >= 0, TotalHours: <= 24 }, "--grace must be from 0s to 24h");
+        Require(LostAfter is null or { TotalSeconds: >= 0, TotalDays: <= 365 } || LostAfter == Timeout.InfiniteTimeSpan,
+            "--lost-after must be from 0s to a year, or never");
+        Require(!EndsWithRankZero || Nodes > 1, "--end-with-rank-0 requires --nodes 2 or more");
         Require(Keep.TotalSeconds is >= 60 and <= JobMarkers.KeepSecondsMax, "--keep must be from 1m to 720h");
         Require(BuildTimeout > TimeSpan.Zero, "--timeout must be positive, such as 1h");
         foreach (var variable in Variables)
@@ -123,6 +144,17 @@ internal sealed record JobVolume(string Claim, string Path, bool IsReadOnly)
         _ => throw new InputException($"--volume: \"{text}\" is invalid; write CLAIM:/PATH or CLAIM:/PATH:ro"),
     };
 }
+
+/// <summary>Another job, whose results a task finds under a path.</summary>
+internal sealed record JobInput(string Job, string Path)
+{
+    public static JobInput Parse(string text) =>
+        text.Split(':', 2) is [var job, ['/', _, ..] path] && AppName.IsValid(job) ? new(job, path)
+            : throw new InputException($"--input: \"{text}\" is invalid; write JOB:/PATH, such as train:/model");
+}
+
+/// <summary>What <c>job retry</c> changes. Null keeps a value.</summary>
+internal sealed record RetryLimits(TimeSpan? Time = null, string? Memory = null);
 
 /// <param name="Local">0 for any free port.</param>
 internal sealed record JobPort(int Local, int Remote)

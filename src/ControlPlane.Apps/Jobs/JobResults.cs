@@ -13,6 +13,9 @@ namespace ControlPlane.Apps.Jobs;
 /// <param name="Errors">One for each node that did not respond.</param>
 internal sealed record JobResults(List<StoredResult> Stored, IndexSet Missing, List<string> Errors)
 {
+    /// <summary>The names of the nodes that did not respond.</summary>
+    public List<string> Silent { get; private init; } = [];
+
     public static async Task<JobResults> ListAsync(Cluster cluster, SubmittedJob job, CancellationToken stop) =>
         Of(job, await RequestAsync(cluster, HttpMethod.Get, stop));
 
@@ -34,10 +37,14 @@ internal sealed record JobResults(List<StoredResult> Stored, IndexSet Missing, L
         }
 
         var newestFirst = all.OrderByDescending(
-            one => (SubmittedJob.RetryOf(one.Attempt), one.Id.CreatedSeconds, one.Id.HasSucceeded));
+            one => (SubmittedJob.RetryOf(one.Attempt), one.Id.CreatedSeconds, one.Id.HasSucceeded, one.Id.IsRunning));
         var stored = newestFirst.DistinctBy(one => one.Id.Index).OrderBy(one => one.Id.Index).ToList();
         var complete = IndexSet.From(stored.Where(one => one.Id.HasSucceeded).Select(one => one.Id.Index));
-        return new(stored, job.Succeeded.Except(complete), ErrorsIn(listing));
+        var silent = listing.Items("nodes").Where(node => node.TextOrNull("error") is not null);
+        return new(stored, job.Succeeded.Except(complete), ErrorsIn(listing))
+        {
+            Silent = [.. silent.Select(node => node.Text("name"))],
+        };
     }
 
     private static List<string> ErrorsIn(JsonNode? listing) =>

@@ -21,6 +21,8 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
     /// <summary>Selects the events about pods that a quota or a policy has rejected.</summary>
     public ListQuery FailedCreates => new(Namespace, null, "reason=FailedCreate");
 
+    public ListQuery TaskEvents => new(Namespace, null, $"reason={JobMarkers.TaskEventReason}");
+
     /// <summary>Selects the Jobs or pods of one job, or of all.</summary>
     public ListQuery QueryOf(string? name) =>
         new(Namespace, name is null ? JobMarkers.NameLabel : $"{JobMarkers.NameLabel}={name}");
@@ -55,7 +57,7 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
         (await FindVisibleAsync(new(Queue.Resource, null, Queue.DefaultName), stop)).Object("status", "pool");
 
     /// <summary>Creates a Job and its companions. No pod starts unless all of them exist.</summary>
-    public async Task SubmitAsync(JsonObject document, CancellationToken stop)
+    public async Task<Job> SubmitAsync(JsonObject document, CancellationToken stop)
     {
         var companions = JobManifest.CompanionsOf(document);
         var skips = document.At("metadata", "annotations", JobMarkers.SkippedIndexes) is not null;
@@ -65,7 +67,7 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
         // Not interrupted, because the user would not know whether the job exists.
         stop.ThrowIfCancellationRequested();
         var job = await Client.CreateAsync<Job>(Namespace, document, CancellationToken.None);
-        if (!isStaged) return;
+        if (!isStaged) return job;
         try
         {
             foreach (var (resource, companion) in companions)
@@ -77,6 +79,7 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
             if (skips) await RequireSkippingAsync(job, stop);
             var resume = new JsonObject { ["spec"] = new JsonObject { ["suspend"] = false } };
             await Client.MergePatchAsync(job.ToKey(), resume, stop);
+            return job;
         }
         catch
         {
@@ -86,12 +89,21 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
         }
     }
 
+    /// <summary>Makes an earlier attempt, and so its results, last exactly as long as its retry.</summary>
+    public Task BindToRetryAsync(Job earlier, Job retry, CancellationToken stop)
+    {
+        var patch = new JsonObject { ["spec"] = new JsonObject { ["ttlSecondsAfterFinished"] = null } };
+        patch.Metadata()["ownerReferences"] = new JsonArray(ReferenceTo(retry));
+        return earlier.Metadata.ControllerRef is null
+            ? Client.MergePatchAsync(earlier.ToKey(), patch, stop) : Task.CompletedTask;
+    }
+
     /// <summary>Makes the Job fail, which unlike a deletion keeps its record, and waits for its pods.</summary>
     /// <returns>The Job, which is unfinished if a pod has not stopped in time.</returns>
-    public async Task<Job> CancelAsync(Job job, CancellationToken stop)
+    public async Task<Job> CancelAsync(Job job, string user, CancellationToken stop)
     {
         var patch = new JsonObject { ["spec"] = new JsonObject { ["suspend"] = false, ["activeDeadlineSeconds"] = 1 } };
-        patch.Metadata()["annotations"] = new JsonObject { [JobMarkers.Canceled] = "true" };
+        patch.Metadata()["annotations"] = new JsonObject { [JobMarkers.Canceled] = user };
         await Client.MergePatchAsync(job.ToKey(), patch, stop);
         return await WaitAsync(job, now => now.IsFinished, stop);
     }

@@ -11,10 +11,14 @@ using ControlPlane.Health.Jobs;
 
 namespace ControlPlane.Apps.Jobs;
 
+/// <param name="LastCount">How many of the newest jobs to show, or null for all.</param>
+internal sealed record JobListing(bool IsJson, bool IsWide, int? LastCount);
+
 /// <summary><c>job list</c>.</summary>
 internal static class JobTable
 {
-    public static async Task<int> PrintAsync(Cluster cluster, Terminal terminal, bool isJson, CancellationToken stop)
+    public static async Task<int> PrintAsync(
+        Cluster cluster, Terminal terminal, JobListing listing, CancellationToken stop)
     {
         var store = new JobStore(cluster.Client, cluster.Namespace);
         var jobs = await store.ListAsync(null, stop);
@@ -25,7 +29,8 @@ internal static class JobTable
         var pool = await store.FindPoolAsync(stop);
         var now = TimeProvider.System.GetUtcNow();
         var rows = JobRow.Of(jobs, events, takesTurns: queue.Text("spec", "order") != "age", now);
-        if (isJson)
+        if (listing.LastCount is { } count) rows = [.. rows.TakeLast(count)];
+        if (listing.IsJson)
         {
             var items = new JsonArray([.. rows.Select(ToJson)]);
             terminal.Out.WriteJson(new JsonObject { ["items"] = items, ["pool"] = pool?.DeepClone() });
@@ -34,6 +39,12 @@ internal static class JobTable
 
         string[] headings = ["NAME", "USER", "STATE", "DONE", "FAILED", "PLACE", "LEFT", "GPUS", "AGE", "MESSAGE"];
         List<string[]> lines = [headings, .. rows.Select(row => CellsOf(row, now))];
+        if (listing.IsWide)
+        {
+            List<string[]> more = [["DURATION", "NODES", "COMMAND"], .. rows.Select(row => DetailsOf(row.Job, now))];
+            lines = [.. lines.Zip(more, (cells, details) => (string[])[.. cells[..^1], .. details, cells[^1]])];
+        }
+
         if (rows.Count == 0) terminal.Error.WriteLine($"No jobs in the namespace \"{cluster.Namespace}\".");
         else new TablePrinter(terminal.Out).Print(lines);
         if (pool is null) return ExitCode.Success;
@@ -62,8 +73,31 @@ internal static class JobTable
         row.TimeLeft is { } left ? Durations.Age(left) : "-",
         $"{row.Gpus}",
         Durations.Age(now - row.Job.Attempts[0].Metadata.CreationTimestamp),
-        row.Message ?? "",
+        MessageOf(row) ?? "",
     ];
+
+    private static string[] DetailsOf(SubmittedJob job, DateTimeOffset now)
+    {
+        var start = job.Pods.Min(pod => pod.Status.StartTime);
+        var end = job.Latest.IsFinished ? job.Latest.Status.Conditions.Max(one => one.LastTransitionTime) : now;
+        var nodes = job.Pods.Where(pod => pod.IsBound && !TaskNotes.IsRejected(pod))
+            .Select(pod => pod.Spec.NodeName!).Distinct();
+        var command = job.Latest.Spec.Template.Spec.Containers.FirstOrDefault()?.Command ?? [];
+        return
+        [
+            end - start is { } duration ? Durations.Age(duration) : "-",
+            Excerpt.Of(string.Join(',', nodes.Order(StringComparer.Ordinal).DefaultIfEmpty("-")), 40),
+            Excerpt.Of(string.Join(' ', command).Replace("$$", "$"), 60),
+        ];
+    }
+
+    private static string? MessageOf(JobRow row) => row.State switch
+    {
+        JobState.Canceled when TaskNotes.CancelerOf(row.Job) is [_, ..] user => $"canceled{user}",
+        JobState.Failed => row.Job.FailedPods.Select(TaskNotes.FailureOf).FirstOrDefault()
+            ?? TaskNotes.InputFailureOf(row.Job) ?? row.Message,
+        _ => TaskNotes.WaitOf(row.Job) ?? row.Message,
+    };
 
     private static JsonObject ToJson(JobRow row) => new()
     {
@@ -77,6 +111,6 @@ internal static class JobTable
         ["secondsLeft"] = (long?)row.TimeLeft?.TotalSeconds,
         ["gpus"] = row.Gpus,
         ["created"] = Timestamps.Format(row.Job.Attempts[0].Metadata.CreationTimestamp),
-        ["message"] = row.Message,
+        ["message"] = MessageOf(row),
     };
 }

@@ -2,6 +2,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Views;
 using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
@@ -101,6 +102,7 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         var jobs = informers.Watch(Job.Resource, _store.QueryOf(name));
         var pods = informers.Watch(Pod.Resource, _store.QueryOf(name));
         var events = informers.Watch(Event.Resource, _store.FailedCreates);
+        var notes = informers.Watch(Event.Resource, _store.TaskEvents);
         await informers.WhenSynced(stop);
         var finalReadCount = 0;
         while (true)
@@ -116,6 +118,7 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
             var isRead = !hasOutput || _hasShownOutput || (Attaches && !isFinished)
                 || await printer.TryPrintNewAsync(QueryOf(first), stop);
             var isWhole = !job.Pods.Any(pod => _missingNodes.Contains(pod.Spec.NodeName));
+            ReportFiles(job, notes.Views<Event>());
             if (isFinished && isRead && (isWhole || ++finalReadCount == FinalReadsMax)) break;
             ReportProgress(job, events.Views<Event>());
             await Task.Delay(IntervalMin, TimeProvider.System, stop);
@@ -123,7 +126,7 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         }
 
         // The watch of the pods can be behind that of the Job.
-        if (job.Latest.IsComplete) return job;
+        if (job.Latest.IsComplete && job.Pods.All(pod => pod.IsFinished)) return job;
         return AttemptIn(job.Attempts, await cluster.Client.ListAsync<Pod>(_store.QueryOf(name), stop));
 
         SubmittedJob AttemptIn(IEnumerable<Job> attempts, List<Pod> tasks)
@@ -153,24 +156,40 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         }
     }
 
+    private void ReportFiles(SubmittedJob job, List<Event> notes)
+    {
+        var notesOf = notes.ToLookup(note => note.InvolvedObject.Uid);
+        foreach (var pod in job.Pods)
+        {
+            var task = $"task {JobMarkers.IndexOf(pod)}";
+            foreach (var note in notesOf[pod.Metadata.Uid]) Report($"{task}: {note.Message}");
+            if (pod.Status.Conditions.Find(JobMarkers.FilesNotKept) is not { } lost) continue;
+            Report($"warning: {task}: not kept: {lost.Message}");
+        }
+    }
+
     private void ReportProgress(SubmittedJob job, List<Event> events)
     {
         foreach (var pod in job.Pods)
         {
             if (TaskMessages.DisruptionOf(pod) is not { } cause) continue;
-            Report($"task {JobMarkers.IndexOf(pod)} was interrupted: {cause}", pod.Metadata.Uid);
+            if (TaskNotes.IsRejected(pod)) Report($"node {pod.Spec.NodeName} cannot start a task: {cause}");
+            else if (pod.Status.Reason == JobMarkers.RedirectedReason) Report(cause);
+            else Report($"task {JobMarkers.IndexOf(pod)} was interrupted: {cause}", pod.Metadata.Uid);
         }
 
-        foreach (var pod in job.FailedPods) Report(TaskMessages.FailureOf(pod));
+        foreach (var pod in job.FailedPods) Report(TaskNotes.FailureOf(pod));
 
         // Some tasks of a sweep always wait, with ever new counts in their messages.
         if (job.Latest.IsFinished || job.Pods.Any(pod => pod.IsReady) && !job.IsGang) return;
-        if (TaskMessages.WaitOf(job, events, TimeProvider.System.GetUtcNow()) is not { } reason) return;
+        var reason = TaskNotes.WaitOf(job) ?? TaskMessages.WaitOf(job, events, TimeProvider.System.GetUtcNow());
+        if (reason is null) return;
         Report($"waiting: {reason}", string.Concat(reason.Where(char.IsLetter)));
     }
 
     private int PrintOutcome(SubmittedJob job)
     {
+        ReportFiles(job, []);
         var fetch = $"  results:   controlplane job fetch {Arguments}";
         if (job.Latest.IsComplete)
         {
@@ -179,9 +198,11 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         }
 
         var failed = job.FailedPods.ToList();
-        foreach (var pod in failed) Report(TaskMessages.FailureOf(pod));
+        foreach (var pod in failed) Report(TaskNotes.FailureOf(pod));
+        if (TaskNotes.InputFailureOf(job) is { } cause) Report(cause);
         var tasks = job.Indexes.Count > 1 && !job.IsGang ? $": tasks {job.Unfinished}" : "";
-        var summary = job.IsCanceled ? $"Job {name} was canceled" : $"Job {name} failed{tasks}";
+        var summary = job.IsCanceled ? $"Job {name} was canceled{TaskNotes.CancelerOf(job)}"
+            : $"Job {name} failed{tasks}";
         terminal.Error.WriteLines([summary, fetch, $"  try again: controlplane job retry {Arguments}"]);
         if (job.IsCanceled || failed is not [var earliest, ..]) return ExitCode.Failed;
         if (earliest.Status.Reason == "DeadlineExceeded") return TimedOut;

@@ -14,6 +14,8 @@ internal sealed class ResultFetcher(Cluster cluster, Terminal terminal)
     // Hides the round trips of small results.
     private const int ConcurrentMax = 4;
 
+    private const int BufferBytes = 256 << 10;
+
     /// <param name="indexes">Null for all.</param>
     public async Task<int> FetchAsync(string name, string target, IndexSet? indexes, CancellationToken stop)
     {
@@ -41,6 +43,10 @@ internal sealed class ResultFetcher(Cluster cluster, Terminal terminal)
             }
         });
         terminal.Out.WriteLine($"Fetched {wanted.Count - errors.Count} of {indexes.Count} results into {target}");
+        if (IndexSet.From(wanted.Where(one => one.Id.IsRunning).Select(one => one.Id.Index)) is { Count: > 0 } running)
+        {
+            terminal.Error.WriteLine($"warning: tasks {running} are running, so their files may be incomplete");
+        }
 
         // A task that failed before its start has no result, so only a silent node makes that an error.
         var expected = results.Errors.Count == 0 ? results.Missing
@@ -61,6 +67,7 @@ internal sealed class ResultFetcher(Cluster cluster, Terminal terminal)
     {
         var id = result.Id;
         var suffix = id.HasSucceeded ? "" : $".failed-{id.PodUid.ToString()[^5..]}";
+        if (id.IsRunning) suffix = $".running-{TimeProvider.System.GetUtcNow():yyyyMMdd'T'HHmmss.fff}";
         var directory = Path.GetFullPath(Path.Combine(target, $"{id.Index}{suffix}"));
         if (Path.Exists(directory))
         {
@@ -74,18 +81,17 @@ internal sealed class ResultFetcher(Cluster cluster, Terminal terminal)
         {
             using var response = await cluster.Connection.SendAsync(
                 HttpMethod.Get, result.Url, accept: "*/*", cancellationToken: stop);
-            List<string> skipped = [];
+            var files = new ResultArchive(partial);
             await StreamPipe.RunAsync(output => response.Content.CopyToAsync(output, stop), input => Task.Run(() =>
             {
-                using var archive = new GZipStream(input, CompressionMode.Decompress, leaveOpen: true);
-                skipped = ResultArchive.Extract(archive, partial);
+                var buffered = new BufferedStream(input, BufferBytes);
+                using var archive = new GZipStream(buffered, CompressionMode.Decompress, leaveOpen: true);
+                files.Extract(new BufferedStream(archive, BufferBytes));
                 input.CopyTo(Stream.Null);
             }, stop));
             await File.WriteAllTextAsync(Path.Combine(partial, FileSelection.ResultMarker), $"{id}\n", stop);
             AtomicFile.PublishDirectory(partial, directory);
-            if (skipped.Count == 0) return;
-            var names = FileSelection.Names(skipped);
-            terminal.Error.WriteLine($"warning: task {id.Index}: skipped symbolic links and special files: {names}");
+            terminal.Error.WriteLines(files.Warnings.Select(warning => $"warning: task {id.Index}: {warning}"));
         }
         finally
         {

@@ -201,11 +201,30 @@ internal sealed partial class DeployPlanner(
             Variables = CustomBuild is null ? recipe?.Variables ?? [] : [],
             Report = report,
             Warnings = [.. problems, .. project.Warnings, .. IgnoredFiles(used, hasRecipe: recipe is not null)],
-            Dependencies = CustomBuild is null ? recipe?.Dependencies : null,
+            Dependencies = CustomBuild is null ? recipe?.Dependencies : DeclaredStep(script),
             IsDetected = !isGiven,
             ServedPrefixes = web is null ? [] : recipe!.ServedPrefixes,
             MinimumVersion = recipe?.Version.Minimum,
         };
+    }
+
+    private DependencyStep? DeclaredStep(string script)
+    {
+        if (settings.Build.Inputs.Count == 0) return null;
+        var files = new List<string>();
+        foreach (var pattern in settings.Build.Inputs)
+        {
+            var glob = new Regex($"^{Regex.Escape(pattern.TrimEnd('/')).Replace(@"\*", "[^/]*")}(/|$)");
+            if (project.Paths.Where(path => glob.IsMatch(path)).ToList() is not [_, ..] matches)
+            {
+                throw new InputException($"{Appfile.FileName}: build.inputs has \"{pattern}\", which matches no file "
+                    + "of the image; correct or remove it");
+            }
+
+            files.AddRange(matches);
+        }
+
+        return new([.. files.Distinct()], script);
     }
 
     private List<string> WarningsOf(AppStack stack, BuildRecipe recipe, bool isBaseGiven)

@@ -67,5 +67,19 @@ internal sealed record BuildRecipe(string Title, string BaseImage, string Comman
     }
 }
 
-/// <summary>A build whose result depends only on the base image and on these top-level files.</summary>
-internal sealed record DependencyStep(IReadOnlyList<string> Files, string Script);
+/// <summary>A build whose result depends only on the base image and on these files.</summary>
+internal sealed record DependencyStep(IReadOnlyList<string> Files, string Script)
+{
+    /// <summary>Where <see cref="ProjectScript"/> lists what the project requires.</summary>
+    public const string RequirementsFile = ".local/project-requirements.txt";
+
+    /// <summary>
+    /// Null, or a build of the source that runs first and becomes the top layer. <see cref="Script"/> then has its
+    /// <see cref="RequirementsFile"/> in <c>$requirements</c>.
+    /// </summary>
+    public string? ProjectScript { get; init; }
+
+    /// <summary>Returns the paths for a layer of some files: each after its parent directories.</summary>
+    public static IEnumerable<string> WithParents(IEnumerable<string> files) => files.SelectMany(path =>
+        path.Index().Where(one => one.Item == '/').Select(slash => path[..slash.Index]).Append(path)).Distinct();
+}

@@ -18,6 +18,8 @@ internal sealed class Project(string directory, IReadOnlyList<string> paths)
 
     private readonly HashSet<string> _paths = [.. paths];
 
+    public IReadOnlyList<string> Paths => paths;
+
     public AppDefaults Defaults { get; init; } = DefaultsTable.Newest;
 
     /// <summary>The commands of the processes, one on each line. They show what the build must write.</summary>
@@ -68,7 +70,7 @@ internal sealed class Project(string directory, IReadOnlyList<string> paths)
     public JsonNode? ReadIfValid(string path) => OrWarn(() => Path.GetExtension(path) switch
     {
         ".json" => ReadJson(path),
-        ".yaml" => ParseYaml(Read(path), path),
+        ".yaml" or ".yml" => ParseYaml(Read(path), path),
         _ => TomlDocument.Parse(Read(path), path),
     });
 

@@ -10,7 +10,7 @@ internal static class ProjectFiles
         "package.json", "package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "yarn.lock", "bun.lock",
         "bun.lockb", "deno.json", ".nvmrc", ".node-version",
         "requirements.txt", "pyproject.toml", "setup.py", "uv.lock", "poetry.lock", "pdm.lock", "pylock.toml",
-        "Pipfile", "Pipfile.lock", "environment.yml", ".python-version", "runtime.txt",
+        "Pipfile", "Pipfile.lock", "environment.yml", "environment.yaml", "pixi.toml", ".python-version", "runtime.txt",
         "Gemfile", "Gemfile.lock", ".ruby-version", "go.mod", "global.json",
     };
 

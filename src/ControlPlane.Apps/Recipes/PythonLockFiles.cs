@@ -7,14 +7,10 @@ namespace ControlPlane.Apps.Recipes;
 internal static partial class PythonLockFiles
 {
     /// <summary>Returns all files that the installation reads, or null if it may read others.</summary>
-    public static List<string>? Of(Project project)
+    /// <param name="omitsProject">Whether the project itself is installed in another step.</param>
+    public static List<string>? Of(Project project, bool omitsProject = false)
     {
-        if (project.Has("requirements.txt"))
-        {
-            List<string> files = [];
-            return TryAddRequirements(project, "requirements.txt", files) ? files : null;
-        }
-
+        if (project.Has("requirements.txt")) return OfRequirements(project, "requirements.txt", omitsProject);
         if (!project.Has("uv.lock")) return null;
         if (project.Read("uv.lock").Length == Project.ReadMaxChars) return null;
         if (project.ReadIfValid("pyproject.toml").At("project", "dynamic") is not null) return null;
@@ -22,23 +18,36 @@ internal static partial class PythonLockFiles
             .Where(source => !RemoteUrl().IsMatch(source.Text("registry") + source.Text("git") + source.Text("url")));
 
         // uv calls a project virtual if it is not installed itself.
-        if (local.ToList() is not [var only] || only.Text("virtual") != ".") return null;
+        if (local.ToList() is not [var only]) return null;
+        if (only.Text("virtual") != "." && !(omitsProject && only.Text("editable") == ".")) return null;
         return project.Existing("pyproject.toml", "uv.lock", "uv.toml", ".python-version");
     }
 
-    private static bool TryAddRequirements(Project project, string path, List<string> files)
+    /// <summary>Like <see cref="Of"/>, for one list of requirements and those that it includes.</summary>
+    public static List<string>? OfRequirements(Project project, string path, bool omitsProject)
+    {
+        List<string> files = [];
+        return TryAddRequirements(project, path, files, omitsProject) ? files : null;
+    }
+
+    /// <summary>Returns whether a line of requirements may read a file.</summary>
+    public static bool IsLocal(string line) => MayBeLocal().IsMatch(RemoteUrl().Replace(line, ""));
+
+    private static bool TryAddRequirements(Project project, string path, List<string> files, bool omitsProject)
     {
         if (files.Contains(path)) return true;
-        if (path.Contains('/') || !project.Has(path)) return false;
+        if (!project.Has(path)) return false;
         files.Add(path);
         foreach (var raw in project.Read(path).Replace("\\\n", " ").Split('\n'))
         {
             var line = Comment().Replace(raw, "").Trim();
+            if (omitsProject && raw is ("-e ." or ".")) continue;
             if (Include().Match(line) is { Success: true } include)
             {
-                if (!TryAddRequirements(project, include.Groups[1].Value, files)) return false;
+                var included = path[..(path.LastIndexOf('/') + 1)] + include.Groups[1].Value;
+                if (!TryAddRequirements(project, included, files, omitsProject: false)) return false;
             }
-            else if (MayBeLocal().IsMatch(RemoteUrl().Replace(line, "")))
+            else if (IsLocal(line))
             {
                 return false;
             }

@@ -5,14 +5,41 @@ namespace ControlPlane.Apps.Recipes;
 /// <summary>Installs a Python project's packages into <c>/app/.local</c>.</summary>
 internal static class PythonRecipe
 {
-    // A lock file's tool stays out of the image.
-    private const string Functions = """
+    // A base's Python may be in a virtual environment, which has no user site. Ours then sees that one's packages, and
+    // gets its programs. A lock file's tool stays out of the image, and needs no ensurepip.
+    public const string Functions = """
+        command -v python3 >/dev/null || {
+          echo 'The base image has no python3; choose one that has, such as python:3.13 or pytorch/pytorch' >&2; exit 1
+        }
         export PYTHONUSERBASE=/app/.local PIP_BREAK_SYSTEM_PACKAGES=1 PIP_DISABLE_PIP_VERSION_CHECK=1
         export PIP_CACHE_DIR="$native/pip" PATH="$PATH:$TMPDIR/tools/bin"
-        pip_install() { python3 -m pip install --user --no-warn-script-location "$@"; }
+        site_of() { "$1" -I -c 'import sysconfig; print(sysconfig.get_path("purelib"))'; }
+        base_venv=$(python3 -I -c 'import sys; print(sys.prefix if sys.prefix != sys.base_prefix else "")')
+        copy_programs() {
+          for program in "$1"/*; do
+            copy=$2/${program##*/}
+            [ -f "$program" ] && [ ! -e "$copy" ] || continue
+            first=; IFS= read -r first <"$program" 2>/dev/null || :
+            case $first in
+              '#!'*python*) { echo "#!$2/python3"; tail -n +2 "$program"; } >"$copy"; chmod +x "$copy" ;;
+              *) ln -s "$program" "$copy" ;;
+            esac
+          done
+        }
+        see_base() {
+          [ "$base_venv" ] || return 0
+          [ -e /app/.local/pyvenv.cfg ] || python3 -m venv --without-pip --system-site-packages /app/.local
+          echo "import site; site.addsitedir('$(site_of python3)')" >"$(site_of /app/.local/bin/python3)/base.pth"
+          copy_programs "$base_venv/bin" /app/.local/bin
+        }
+        pip_install() {
+          if [ "$base_venv" ]; then see_base; /app/.local/bin/python3 -m pip install --no-warn-script-location "$@"
+          else python3 -m pip install --user --no-warn-script-location "$@"; fi
+        }
         need_tool() {
           command -v $1 >/dev/null && return
-          python3 -m venv "$TMPDIR/tools"; "$TMPDIR/tools/bin/python" -m pip install --quiet "$@"
+          python3 -m venv --without-pip "$TMPDIR/tools"; tools=$(site_of "$TMPDIR/tools/bin/python3")
+          python3 -m pip install --quiet --target "$tools" "$@"; copy_programs "$tools/bin" "$TMPDIR/tools/bin"
         }
         """;
 
@@ -46,9 +73,9 @@ internal static class PythonRecipe
         """;
 
     private const string LeaveEnvironment =
-        "python3 -m venv --without-pip --system-site-packages /app/.local; unset VIRTUAL_ENV";
+        "python3 -m venv --without-pip --system-site-packages /app/.local; unset VIRTUAL_ENV; see_base";
 
-    private const string InstallProject = """
+    public const string InstallProject = """
         if [ -f pyproject.toml ] && ! pip_install --no-deps . >"$TMPDIR/log" 2>&1; then
           echo 'The project cannot be installed as a package; only its dependencies are installed'
         fi
@@ -56,9 +83,12 @@ internal static class PythonRecipe
 
     private const string UvSync = "uv sync --frozen --no-dev --no-install-project --no-editable";
 
-    public static BuildRecipe? Detect(Project project)
+    public static BuildRecipe? Detect(Project project) =>
+        InstallerOf(project) is var (tool, files, install) ? Of(project, tool, files, install) : null;
+
+    /// <param name="install">May call <see cref="Functions"/>.</param>
+    public static BuildRecipe Of(Project project, string tool, List<string> files, string install)
     {
-        if (InstallerOf(project) is not var (tool, files, install)) return null;
         var pipenv = project.ReadIfValid("Pipfile").At("requires");
         var pyproject = project.ReadIfValid("pyproject.toml");
         var version = RuntimeVersion.Of(seriesLength: 2,

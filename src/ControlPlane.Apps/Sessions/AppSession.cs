@@ -22,16 +22,21 @@ internal sealed record AppSession(Cluster Cluster, AppStore Store, Terminal Term
     public async Task<ReleaseContext> ContextAsync(CancellationToken stop)
     {
         // Only the server knows the user's name, which the release and its lock record.
-        var review = await Cluster.Connection.FetchAsync(HttpMethod.Post,
-            "/apis/authentication.k8s.io/v1/selfsubjectreviews",
-            """{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}"""u8.ToArray(),
-            cancellationToken: stop);
-        var user = JsonNode.Parse(review).Text("status", "userInfo", "username");
+        var user = await UserOfAsync(Cluster, stop);
         return new(Store, Cluster.Logs, user, Terminal.Out, Terminal.Error, Timeout)
         {
             Requester = new ForwardedRequest(Cluster.Connection).SendAsync,
             Tools = new PodTools(this),
         };
+    }
+
+    public static async Task<string> UserOfAsync(Cluster cluster, CancellationToken stop)
+    {
+        var review = await cluster.Connection.FetchAsync(HttpMethod.Post,
+            "/apis/authentication.k8s.io/v1/selfsubjectreviews",
+            """{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}"""u8.ToArray(),
+            cancellationToken: stop);
+        return JsonNode.Parse(review).Text("status", "userInfo", "username");
     }
 
     /// <summary>Copies an image of the cluster's registry to this app's repository.</summary>

@@ -17,10 +17,14 @@ internal sealed record BuildSettings(JsonObject? Document)
         SettingRule.Bytes("cache"),
         SettingRule.Cpu("cpu"),
         SettingRule.Bytes("memory"),
+        SettingRule.Names("inputs"),
     ];
 
     /// <summary>Null to use a recipe, and empty for no build.</summary>
     public string? Command => Document.TextOrNull("command");
+
+    /// <summary>Patterns of the only files that <see cref="Command"/> reads. Empty if it may read all.</summary>
+    public IReadOnlyList<string> Inputs => Document.Texts("inputs");
 
     public string? Dockerfile => Document.TextOrNull("dockerfile");
 
@@ -33,5 +37,10 @@ internal sealed record BuildSettings(JsonObject? Document)
     /// <summary>The CPU and memory of the build's pod.</summary>
     public ProcessSettings Resources => new(Document);
 
-    public void Validate() => SettingRule.Validate(Document, Section, Rules);
+    public void Validate()
+    {
+        SettingRule.Validate(Document, Section, Rules);
+        if (Inputs.Count == 0 || Command is { Length: > 0 }) return;
+        throw SettingRule.Error("build.inputs needs build.command; add that, or remove them");
+    }
 }

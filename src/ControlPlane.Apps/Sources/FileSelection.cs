@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Recipes;
 using ControlPlane.Apps.Settings;
@@ -35,7 +36,7 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
 
         // These go first, because the user may be unable to read them.
         if (isIgnored is not null) files.RemoveSecrets(root, isIgnored, wanted);
-        if (request.OmitsGenerated) files.RemoveGenerated(isIgnored, wanted);
+        if (request.OmitsGenerated) files.RemoveGenerated(root, isIgnored, wanted);
         var kinds = files.Paths.Where(path => !IsInstalled(path) && !isIncluded(path))
             .ToLookup(path => FileContent.KindOf(new FileInfo(Path.Combine(root, path))));
         files.Remove("as credentials, keys or dumps from controlplane", kinds[FileContentKind.OwnSecret]);
@@ -93,7 +94,7 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
             $"use `controlplane app config set`, {OrInclude}");
     }
 
-    private void RemoveGenerated(Func<string, bool>? isIgnored, HashSet<string> wanted)
+    private void RemoveGenerated(string root, Func<string, bool>? isIgnored, HashSet<string> wanted)
     {
         var roots = Paths.Where(path => path.Split('/') is [_, .., "pyvenv.cfg" or ResultMarker])
             .Select(path => ParentsOf(path).Last()).ToHashSet();
@@ -104,8 +105,20 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
             roots.UnionWith(Paths.Where(isIgnored));
         }
 
-        Paths.RemoveAll(path => !wanted.Contains(path) && ParentsOf(path).Append(path).Any(roots.Contains));
+        if (roots.Count == 0) return;
+        var omitted = Paths.FindAll(path => !wanted.Contains(path) && ParentsOf(path).Append(path).Any(roots.Contains));
+        Paths.RemoveAll(omitted.ToHashSet().Contains);
+        var data = omitted.GroupBy(path => ParentsOf(path).Append(path).First(roots.Contains))
+            .Where(group => !ToolOutput().IsMatch(group.Key) && !group.Contains($"{group.Key}/pyvenv.cfg"))
+            .Select(group => (group.Key, Bytes: group.Sum(path => SizeOf(new FileInfo(Path.Combine(root, path))))))
+            .OrderByDescending(one => one.Bytes).Select(one => $"{one.Key} ({ByteSize.Format(one.Bytes)})");
+        Warn("left out of the image, as results or ignored by Git", data, $"use --input or --volume, {OrInclude}");
+
+        static long SizeOf(FileInfo file) => file.Exists ? file.Length : 0;
     }
+
+    [GeneratedRegex(@"(^|/)(\.[^/]*|__pycache__|node_modules|[^/]*\.(egg-info|pyc))\z")]
+    private static partial Regex ToolOutput();
 
     private void WarnOfIgnored(string root, Func<string, bool> isIgnored, HashSet<string> wanted)
     {

@@ -29,6 +29,7 @@ internal static class JobPods
     /// </summary>
     public static bool WasRevoked(Pod pod) =>
         Reclaiming.WasReclaimed(pod) || GangStop.IsCompanion(pod) || TaskDisruptions.HasLostPeer(pod)
+        || pod.Status.Reason is JobMarkers.NoSpaceReason or JobMarkers.RedirectedReason
         || (pod.Status.Reason == "Evicted" && IsDisruptedBorrower(pod));
 
     /// <summary>Returns a pod as failed if it exited with 0 when its gang was stopped, so that it runs again.</summary>

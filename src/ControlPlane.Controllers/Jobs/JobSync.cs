@@ -27,6 +27,7 @@ internal sealed class JobSync
     private readonly IReadOnlyList<Pod> _pods;
     private readonly JobPodCounts _counts;
     private readonly Plan _plan;
+    private readonly TaskSteering _steering;
     private readonly List<Pod> _removed = [];
     private readonly bool _replacesOnlyFailed;
     private ImmutableArray<Condition> _conditions;
@@ -39,6 +40,7 @@ internal sealed class JobSync
         _job = job;
         _pods = TaskDisruptions.Apply(job, [.. pods.Select(JobPods.WithGangOutcome)]);
         _world = world;
+        _steering = new(plan, job, _pods, world);
         _conditions = job.Status.Conditions;
         _startTime = job.Status.StartTime;
         _replacesOnlyFailed = job.Spec.PodReplacementPolicy == "Failed";
@@ -59,7 +61,10 @@ internal sealed class JobSync
         var hasResumed = !IsSuspended && _conditions.IsTrue("Suspended");
         if (!IsSuspended && (_startTime is null || hasResumed)) _startTime = _world.Now;
 
-        var outcome = JobOutcome.FromStatus(_job.Status) ?? CheckFailure() ?? CheckSuccess();
+        // The other ranks of `job run` often crash once the one that ends the job has exited.
+        var early = JobMarkers.NameOf(_job.Metadata) is null ? null : CheckSuccessPolicy();
+        var outcome = JobOutcome.FromStatus(_job.Status) ?? early ?? CheckFailure() ?? CheckSuccess()
+            ?? (_counts.Active.Count == 0 ? _steering.CheckInputs() : null);
         if (outcome is not null) Terminate(outcome);
         else if (IsSuspended) RemoveReleased(_counts.Active);
         else ManagePods();
@@ -128,13 +133,13 @@ internal sealed class JobSync
         return backoffLimit == 0 ? restarts > 0 : restarts >= backoffLimit;
     }
 
+    private JobOutcome? CheckSuccessPolicy() => !Spec.IsIndexed ? null
+        : JobOutcome.FromSuccessPolicy(Spec.SuccessPolicy, _counts.Completed, Spec.Completions ?? 0);
+
     private JobOutcome? CheckSuccess()
     {
-        if (Spec.IsIndexed
-            && JobOutcome.FromSuccessPolicy(Spec.SuccessPolicy, _counts.Completed, Spec.Completions ?? 0) is { } met)
-        {
-            return met;
-        }
+        if (CheckSuccessPolicy() is { } met) return met;
+
         // In a work queue Job (no completions), one success means that the work is done. The other pods exit on their
         // own.
         if (Spec.Completions is not { } completions)
@@ -162,9 +167,10 @@ internal sealed class JobSync
         surplus.AddRange(
             active.OrderBy(pod => pod, PodDeletionOrder.Instance).Take(Math.Max(0, active.Count - wanted)));
         RemoveReleased(surplus);
+        if (surplus.Count == 0) _steering.Redirect();
 
         var missing = wanted - active.Count - (_replacesOnlyFailed ? _counts.Terminating.Count : 0);
-        if (missing <= 0 || !_world.MayCreate) return;
+        if (missing <= 0 || !_world.MayCreate || _steering.AwaitsInput()) return;
         if (_pods.Count == 0 && CreationLimits.Explain("Job", wanted) is { } note)
         {
             _plan.Event(_job, "Normal", "PodsHeldBack", note);
@@ -244,6 +250,9 @@ internal sealed class JobSync
     {
         if (predecessor is null || JobPods.WasRevoked(predecessor)) return false;
         var failures = JobPods.FailureCountOf(predecessor) + JobPods.IgnoredFailureCountOf(predecessor) + 1;
+
+        // Its count also has the pods that were only redirected, and the node that it waits for may return any time.
+        if (predecessor.Status.Reason == JobMarkers.NoFilesReason) failures = Math.Min(failures, 3);
         var left = JobBackoff.Remaining(failures, JobBackoff.FinishedAt(predecessor), _world.Now);
         if (left > TimeSpan.Zero) _plan.RequeueAfter(left);
         return left > TimeSpan.Zero;
@@ -253,7 +262,8 @@ internal sealed class JobSync
     {
         var isIgnored = predecessor is not null && _counts.IsIgnored(predecessor);
         _plan.CreateFor(
-            _job, Pod.Resource, () => JobPods.Build(_job, name, index, predecessor, isIgnored),
+            _job, Pod.Resource,
+            () => _steering.Complete(JobPods.Build(_job, name, index, predecessor, isIgnored), predecessor),
             Plan.EventOnCreate(_job, "Normal", "SuccessfulCreate", $"Created pod: {name}"));
         _createdCount++;
     }

@@ -18,6 +18,7 @@ internal static class TaskDisruptions
         if (job.Spec.Template.Spec.SchedulingGroup is null) return corrected;
         var disruptedAt = pods.Select(pod => pod.Status.Conditions.Find(Disruption))
             .Where(condition => condition is { IsTrue: true, Reason: not GangStop.MemberLost })
+            .Where(condition => condition!.Reason != JobMarkers.RedirectedReason)
             .Max(condition => condition!.LastTransitionTime);
         var runs = pods.ToLookup(JobMarkers.IndexOf, JobPods.IgnoredFailureCountOf);
         return corrected.ConvertAll(pod => IsCausedByPeer(pod) ? WithDisruption(pod, PeerDisrupted) : pod);

@@ -2,6 +2,8 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Rules;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Health.Jobs;
@@ -44,8 +46,14 @@ internal static class TaskMessages
         var unfinished = job.Pods.Where(pod => !pod.IsFinished).OrderBy(JobMarkers.IndexOf).ToList();
         if (unfinished.Find(pod => LostPods.Includes(pod, now)) is { } lost)
         {
-            return $"node {lost.Spec.NodeName} does not respond; task {JobMarkers.IndexOf(lost)} waits until it "
-                + $"returns, or an administrator fences or deletes it: {Fencing.AdviceFor(lost.Spec.NodeName)}";
+            var task = $"node {lost.Spec.NodeName} does not respond; task {JobMarkers.IndexOf(lost)}";
+            if (JobMarkers.NumberIn(lost.Metadata, JobMarkers.LostAfterSeconds) is { } seconds)
+            {
+                return $"{task} starts elsewhere after {Durations.Exact(Saturating.Seconds(seconds))} of silence";
+            }
+
+            return $"{task} waits until it returns, or an administrator fences or deletes it: "
+                + Fencing.AdviceFor(lost.Spec.NodeName);
         }
 
         if (unfinished.Count > 0) return unfinished.Select(ObstacleOf).FirstOrDefault(text => text is { Length: > 0 });

@@ -74,7 +74,7 @@ internal static class WarningReasons
         [nameof(WorkloadProblems)] =
         [
             "BackoffLimitExceeded", "DeadlineExceeded", "FailedCreate", "FailedDaemonPod", "FailedIndexes",
-            "MaxFailedIndexesExceeded", "PodFailurePolicy", "RolloutBlocked", "ScaleDownBlocked",
+            "InputFailed", "MaxFailedIndexesExceeded", "PodFailurePolicy", "RolloutBlocked", "ScaleDownBlocked",
         ],
         [nameof(ProblemDetector)] = ["NodeSilent"],
         [nameof(ScheduleProblems)] = ["SchedulesHeld"],
@@ -99,7 +99,7 @@ internal static class WarningReasons
         ["the pod runs, and the event says how it differs from its spec"] =
         [
             "CapabilityIgnored", "CdiEditIgnored", "FailedToRetrieveImagePullSecret", "InterfaceNotServed",
-            "KeptInMemory", "ProbeWarning", "VolumeNotFilled",
+            "KeptInMemory", "ProbeWarning", "TaskFiles", "VolumeNotFilled",
         ],
         ["it is over, and the work goes on"] =
         [
@@ -110,6 +110,8 @@ internal static class WarningReasons
             ["CalculateExpectedPodCountFailed", "UnmanagedPods"],
         ["the agent retries it, and a pod that needs the volume meanwhile is stuck starting"] =
             ["FailedAttachmentCheck", "FailedUnMount", "FailedVolumeStats"],
+        ["the task is replaced without counting as a failure, and job list shows why it waits"] =
+            ["FilesUnavailable", "OutOfResultSpace"],
         ["the framework still gets regular offers"] = ["NoRevocableOffers"],
         ["the restore or move has it in its status, which its command and apply --wait report"] =
             ["VolumeMoveIncomplete", "VolumeMoveProblem", "VolumeRestoreIncomplete", "VolumeRestoreProblem"],

@@ -69,12 +69,21 @@ public sealed class PreparedImage
 
     /// <summary>Returns this image with a layer on top, whose directory becomes the working directory.</summary>
     /// <param name="isHome">Whether it also becomes <c>$HOME</c>, with its programs on <c>$PATH</c>.</param>
-    public PreparedImage With(DirectoryLayer layer, bool isHome = false)
+    public PreparedImage With(DirectoryLayer layer, bool isHome = false) => With(layer.Blob, layer.DiffId, isHome);
+
+    /// <summary>Returns the layer with a digest, and the digest of its uncompressed content, or null.</summary>
+    internal (BlobSource Blob, ContentDigest DiffId)? FindLayer(ContentDigest digest)
+    {
+        var index = _layers.Select(layer => layer.Digest).ToList().IndexOf(digest);
+        return index < 0 ? null : (_layers[index], ImageConfig.Parse(_config).Layers.ElementAt(index));
+    }
+
+    internal PreparedImage With(BlobSource layer, ContentDigest diffId, bool isHome)
     {
         var config = JsonNode.Parse(_config, new() { PropertyNameCaseInsensitive = true })!.AsObject();
         var root = config.ObjectOrNew("rootfs");
         root["type"] = "layers";
-        root.SetTexts("diff_ids", [.. root.Texts("diff_ids"), layer.DiffId.ToString()]);
+        root.SetTexts("diff_ids", [.. root.Texts("diff_ids"), diffId.ToString()]);
         config.ObjectOrNew("config")["WorkingDir"] = $"/{DirectoryLayer.Root}";
         if (isHome)
         {
@@ -93,14 +102,14 @@ public sealed class PreparedImage
             history.Add((JsonNode)new JsonObject { ["created_by"] = Creator });
         }
 
-        return new(Encoding.UTF8.GetBytes(config.ToJsonString()), _layers.Add(layer.Blob));
+        return new(Encoding.UTF8.GetBytes(config.ToJsonString()), _layers.Add(layer));
     }
 
     /// <summary>Returns the value of an environment variable, or null.</summary>
     internal string? FindVariable(string name) => ImageConfig.Parse(_config).Program.Variables
         .LastOrDefault(one => one.StartsWith($"{name}=", StringComparison.Ordinal))?[(name.Length + 1)..];
 
-    /// <summary>Undoes <see cref="With"/>. Returns null if the top layer is not from there.</summary>
+    /// <summary>Undoes <c>With</c>. Returns null if the top layer is not from there.</summary>
     /// <param name="added">The <c>NAME=value</c> that <see cref="WithVariables"/> was given.</param>
     internal PreparedImage? WithoutDirectory(IEnumerable<string> added)
     {

@@ -128,10 +128,11 @@ internal static class ServerFlags
             + "(initially 2Gi).");
 
     public static readonly Setting<long> RegistryQuota = Table.Bytes(
-        "registry-quota", "Maximum size of the image registry on this server's disk.", byDefault: "10Gi");
+        "registry-quota",
+        "Maximum size of the image registry on this server's disk (default: a quarter of it, and at least 20Gi).");
 
     public static readonly Setting<long> RegistryNamespaceQuota = Table.Bytes(
-        "registry-namespace-quota", "Maximum size of each namespace's images (default: no limit).");
+        "registry-namespace-quota", "Maximum size of each namespace's images (default: half, with `registry-shares`).");
 
     public static readonly Setting<TimeSpan> History = Table.Duration(
         "history", "Retention of old revisions for watches and lists.", byDefault: "10m");

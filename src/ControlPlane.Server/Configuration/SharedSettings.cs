@@ -8,6 +8,9 @@ namespace ControlPlane.Server.Configuration;
 /// <summary>The flags that must agree on all servers. A difference would show only after an election.</summary>
 internal static class SharedSettings
 {
+    // What servers up to 0.6 report without the flag, so that an upgrade shows no difference.
+    private const long ReleasedRegistryQuota = 10L << 30;
+
     /// <summary>Returns a checksum for each flag, or 0 if it has no value, for <c>doctor</c> to compare.</summary>
     /// <param name="hasBackupSetup">If true, the backup flags have no effect, and are left out.</param>
     public static IEnumerable<(string Flag, double Checksum)> ChecksumsOf(ServerSettings settings, bool hasBackupSetup)
@@ -18,7 +21,7 @@ internal static class SharedSettings
             (ServerFlags.NotReadyToleration, $"{settings.NodeLoss.NotReadyTolerationSeconds}"),
             (ServerFlags.UnreachableToleration, settings[ServerFlags.UnreachableToleration]),
             (ServerFlags.Quota, $"{settings.FindValue(ServerFlags.Quota)}"),
-            (ServerFlags.RegistryQuota, $"{settings.Get(ServerFlags.RegistryQuota)}"),
+            (ServerFlags.RegistryQuota, $"{settings.FindValue(ServerFlags.RegistryQuota) ?? ReleasedRegistryQuota}"),
             (ServerFlags.RegistryNamespaceQuota, $"{settings.FindValue(ServerFlags.RegistryNamespaceQuota)}"),
             (ServerFlags.UsageHalfLife, $"{settings.Get(ServerFlags.UsageHalfLife)}"),
         ];

@@ -325,7 +325,9 @@ internal sealed class ServerHost : IAsyncDisposable
                 Yaml = new YamlCodec(),
                 Images = new(Path.Combine(settings.DataDirectory, "registry"))
                 {
-                    QuotaBytes = settings.Get(ServerFlags.RegistryQuota),
+                    QuotaBytes = settings.FindValue(ServerFlags.RegistryQuota)
+                        ?? ApiServer.Images.ImageRegistryOptions.QuotaFor(
+                            new DriveInfo(Path.GetFullPath(settings.DataDirectory)).TotalSize),
                     NamespaceQuotaBytes = settings.FindValue(ServerFlags.RegistryNamespaceQuota),
                     PeerTls = identity.NewPeerTls,
                 },

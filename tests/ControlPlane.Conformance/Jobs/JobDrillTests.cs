@@ -44,6 +44,45 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
     [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "jobs")]
+    public async Task A_sweep_finishes_by_itself_although_a_node_loses_power()
+    {
+        await _cluster.StartAsync(nodeCount: 2);
+        await using var client = _cluster.Start("controlplane job run --name lr --image tools --array 0-7 --gpus 1 "
+            + "--cpus 10m --lost-after 1s --volume images:/data:ro -- 'until [ -e /data/go ]; do sleep 1; done'");
+        foreach (var index in Enumerable.Range(0, 8)) await _cluster.RunningTaskAsync("lr", index);
+        _cluster.Pool.CutPower("machine-1");
+        _cluster.Write("images/go", "");
+        Assert.Equal(0, await client.WaitForExitAsync());
+        Assert.Contains("was interrupted", client.Output);
+        Assert.Contains("Fetched 8 of 8", (await _cluster.RunAsync("controlplane job fetch lr")).Output);
+    }
+
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "jobs")]
+    public async Task An_edit_of_a_package_beside_data_stores_under_1_MiB_and_needs_no_outside_registry()
+    {
+        await _cluster.StartAsync(nodeCount: 1);
+        var bytes = new byte[2 << 20];
+        new Random(1).NextBytes(bytes);
+        await _cluster.AddPythonAsync(PythonPackages.Of("large", "1", [("large.py", []), ("large.bin", bytes)]));
+        _cluster.Write("model/setup.py", "import setuptools\n"
+            + "setuptools.setup(name='fit', version='1', package_dir={'': 'src'}, install_requires=['large'])");
+        _cluster.Write("model/src/fit/__init__.py", "import large; print('edit 0')");
+        await _cluster.RunAsync(
+            "mkdir data; head -c 20M /dev/urandom | split -b 20k -a 3 - data/; touch -d 2020-1-1 data/*");
+        const string run = "controlplane job run -- python -c 'import fit, os; print(len(os.listdir(\"data\")))'";
+        Assert.Equal("edit 0\n1024", (await _cluster.RunAsync(run)).Output.Trim());
+        var before = BlobBytes();
+        _cluster.Write("model/src/fit/__init__.py", "import large; print('edit 1')");
+        var second = await _cluster.RunAsync($"CONTROLPLANE_REGISTRIES=docker.io=http://127.0.0.1:1 {run}");
+        Assert.Equal("edit 1\n1024", second.Output.Trim());
+        Assert.InRange(BlobBytes() - before, 1, 1 << 20);
+    }
+
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "jobs")]
     public async Task PyTorch_trains_on_two_nodes_and_resumes_after_a_preemption()
     {
         var layer = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_PYTORCH");
@@ -97,10 +136,10 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
         }
 
         Assert.InRange(BlobBytes() - before, 1, 1 << 20);
-
-        long BlobBytes() => new DirectoryInfo(_cluster.Scratch["server/registry"])
-            .GetFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
     }
+
+    private long BlobBytes() => new DirectoryInfo(_cluster.Scratch["server/registry"])
+        .GetFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
 
     [SlowFact]
     [Trait("Suite", "Long")]

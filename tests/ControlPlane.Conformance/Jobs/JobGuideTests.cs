@@ -28,6 +28,7 @@ public sealed class JobGuideTests(ITestOutputHelper output) : IAsyncDisposable
         import os, socket, sys, time
         names = ("NODE_RANK", "NNODES", "NPROC_PER_NODE", "MASTER_ADDR", "MASTER_PORT")
         rank, nodes, processes, host, port = (os.environ["PET_" + name] for name in names)
+        socket.gethostbyname(host)
         peer = None
         if rank == "0":
             server = socket.create_server(("", int(port)))

@@ -25,13 +25,17 @@ internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposab
 
     public Scratch Scratch => Pool.Scratch;
 
+    /// <summary>Whether every second node runs its pods with containerd.</summary>
+    public bool HasContainerd { get; init; }
+
     public static IEnumerable<string> GuideBlocks(string language) =>
         Regex.Matches(Repository.Read("docs/guides/jobs.md"), $"(?s)```{language}\n(.*?)\n```")
             .Select(match => match.Groups[1].Value);
 
     public async Task StartAsync(int nodeCount)
     {
-        await Pool.StartAsync([.. Enumerable.Repeat("few-results", nodeCount)]);
+        string[] kinds = ["few-results", HasContainerd ? "few-results-containerd" : "few-results"];
+        await Pool.StartAsync([.. Enumerable.Range(0, nodeCount).Select(index => kinds[index % 2])]);
         Admin = new(Pool.KubeConfig);
         foreach (var number in Enumerable.Range(1, nodeCount))
         {
@@ -67,7 +71,7 @@ internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposab
     /// <summary>Adds the image <c>python:3</c>, whose directory <c>/wheels</c> stands in for PyPI.</summary>
     public async Task AddPythonAsync(PythonWheel wheel)
     {
-        var image = new DebianImage("python3", "python3-pip", "bash")
+        var image = new DebianImage("python3", "python3-pip", "python3-setuptools", "python3-wheel", "bash")
         {
             Variables = ["PIP_NO_INDEX=1", "PIP_FIND_LINKS=/wheels"],
         };
@@ -106,7 +110,22 @@ internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposab
         return (await Admin.UntilAsync(path, list => list.Items("items").Any())).Items("items").Single();
     }
 
-    public void Write(string file, string content) => File.WriteAllText(Scratch[file], content);
+    /// <summary>Cordons all nodes but one, or none if the number is null.</summary>
+    public async Task OpenOnlyAsync(int? number)
+    {
+        foreach (var name in (await Admin.UntilAsync("/api/v1/nodes", _ => true)).Items("items")
+            .Select(node => node.Text("metadata", "name")))
+        {
+            var isClosed = number is null || name == $"machine-{number}" ? "false" : "true";
+            await Admin.PatchAsync($"/api/v1/nodes/{name}", $"spec: {{unschedulable: {isClosed}}}");
+        }
+    }
+
+    public void Write(string file, string content)
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName(Scratch[file])!);
+        File.WriteAllText(Scratch[file], content);
+    }
 
     /// <summary>Runs a script as the user, in the directory <c>model</c>.</summary>
     public async Task<Finished> RunAsync(string script, int exitCode = 0)

@@ -22,10 +22,13 @@ assert ctypes.CDLL(None).prctl(22, 2, struct.pack("HP", len(steps), ctypes.addre
 os.execv(sys.argv[1], sys.argv[1:])'
 
 case $kind in
+few-results*) set -- "$@" --job-results-size 8Mi --kubelet-dir "$folder/kubelet" ;;
+esac
+
+case $kind in
 usual) ;;
 small-disk) mount -t tmpfs -o size=1g small "$folder" ;;
 long-history) set -- "$@" --log-retention-size 8Gi ;;
-few-results) set -- "$@" --job-results-size 8Mi --kubelet-dir "$folder/kubelet" ;;
 standard-paths)
   for own in /run /var/lib /var/log; do mount -t tmpfs own $own; done
   unset CONTROLPLANE_KUBELET_DIR ;;
@@ -45,7 +48,7 @@ without-root)
   # It may still use the files of the test.
   set -- setpriv --reuid 65534 --inh-caps +dac_override --ambient-caps +dac_override "$@" ;;
 without-containerd) runtime=oci:$folder/none.sock ;;
-containerd)
+containerd | few-results-containerd)
   runtime=oci
   for own in /run /var/lib /etc/containerd; do mount -t tmpfs own $own; done
   cp "$(dirname "$0")"/../containerd/* /etc/containerd/

@@ -17,6 +17,8 @@ public sealed class BaseImagesTests
     [InlineData("python:3-slim", "*", "3.14.1", "3.15.0", "python:3.14-slim")]
     [InlineData("python:3", ">=3.15", "3.14.1", "3.15.0", "python:3")]
     [InlineData("python:3.15", "3.15", "3.14.1", "3.15.0", "python:3.15")]
+    [InlineData("python:3", "*", "", "3.15.0", "python:3.13")]
+    [InlineData("python:3", ">=3.14", "", "3.15.0", "python:3.14")]
     [InlineData("node:lts", "*", "22.1.0", "24.0.0", "node:22")]
     [InlineData("node:lts", ">=28", "", "24.0.0", "node:28")]
     [InlineData("node:lts", ">=18", "", "24.0.0", "node:lts")]

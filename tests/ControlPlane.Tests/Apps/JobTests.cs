@@ -1,9 +1,9 @@
 using System.Formats.Tar;
 using System.Text.Json;
 using ControlPlane.Agent.Results;
-using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Apps.Builds;
 using ControlPlane.Apps.Jobs;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Recipes;
@@ -13,6 +13,7 @@ using ControlPlane.Controllers.Jobs;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 using ControlPlane.Health.Jobs;
+using ControlPlane.Images.Layers;
 using ControlPlane.Tests.Commands;
 using Microsoft.Extensions.Time.Testing;
 
@@ -39,6 +40,10 @@ public sealed class JobTests : IDisposable
     [InlineData("--volume data")]
     [InlineData("--port 70000")]
     [InlineData("--detach -it")]
+    [InlineData("--input train")]
+    [InlineData("--grace 48h")]
+    [InlineData("--lost-after soon")]
+    [InlineData("--end-with-rank-0")]
     public async Task An_invalid_flag_is_named_before_any_request(string flags)
     {
         var result = await CommandRunner.RunAsync(
@@ -72,6 +77,23 @@ public sealed class JobTests : IDisposable
     public void A_uv_project_that_is_installed_itself_gets_the_full_build(string locked, bool isApart) =>
         Assert.Equal(isApart, PythonRecipe.Detect(ProjectOf(("uv.lock", locked)))!.Dependencies is not null);
 
+    [Theory]
+    [InlineData("setup.py", "", "torchrun a.py", "python:3", "Detected Python with pip: setup.py")]
+    [InlineData("environment.yaml", "dependencies: [numpy]", "bash run.sh", "condaforge/miniforge3", "Detected Conda")]
+    [InlineData("requirements.txt", "torch==2.0.1", "python a.py", "python:3.11", "Detected Python with pip")]
+    [InlineData("a.py", "", "bash run.sh", "python:3", "No packages are installed")]
+    [InlineData("Appfile.yaml", "from: r\nbuild: {command: a, inputs: ['*.yaml']}", "Rscript a", "r", "Building with")]
+    public void A_research_project_gets_a_plan_that_an_edit_does_not_repeat(
+        string file, string content, string command, string from, string report)
+    {
+        var project = ProjectOf((file, content));
+        var request = new DeployRequest(_scratch.DirectoryPath) { Command = command };
+        var plan = Assert.IsType<LayerPlan>(JobPlanner.Plan(request, project, AppDefinition.Read(request)));
+        Assert.Equal(from, plan.From);
+        Assert.StartsWith(report, plan.Report[0]);
+        Assert.True(AppImageBuilder.InstallsApart(plan, _scratch.DirectoryPath));
+    }
+
     [Fact]
     public async Task Environments_results_and_ignored_files_stay_out_of_the_image()
     {
@@ -79,18 +101,65 @@ public sealed class JobTests : IDisposable
         var request = new DeployRequest(_scratch.DirectoryPath) { OmitsGenerated = true };
         var files = await FileSelection.SelectAsync(request, TestContext.Current.CancellationToken);
         Assert.Equal([".gitignore"], files.Paths);
+        Assert.Contains(": a.pt (1 B), 0 (0 B); use --input", Assert.Single(files.Warnings));
     }
 
     [Theory]
     [InlineData("../outside")]
-    [InlineData("link/outside")]
+    [InlineData("link/../../outside")]
     public void A_result_writes_nothing_outside_its_directory(string name)
     {
         var tar = TestImage.Layer(TestImage.Link(TarEntryType.SymbolicLink, "link", ".."), TestImage.Text(name, "x"));
         var target = Directory.CreateDirectory(_scratch["target"]).FullName;
-        var failure = Record.Exception(() => ResultArchive.Extract(new MemoryStream(tar), target));
+        var failure = Record.Exception(() => new ResultArchive(target).Extract(new MemoryStream(tar)));
         Assert.True(failure is IOException or InvalidDataException);
         Assert.Equal([target], Directory.GetFileSystemEntries(_scratch.DirectoryPath));
+    }
+
+    [Fact]
+    public void A_name_that_the_host_cannot_have_is_replaced_and_reported()
+    {
+        using var tar = new MemoryStream();
+        var headers = new PaxWriter(tar);
+        string[] names = ["log-12:30.txt", "nul.txt", "caf\u00e9", "caf\u00e8", "caf%E8", "a./b", "model"];
+        foreach (var name in names) headers.Begin(new LayerEntry(LayerEntryKind.File, name));
+        headers.Finish();
+        var archive = new ResultArchive(_scratch.DirectoryPath) { IsForWindows = true };
+        archive.Extract(new MemoryStream(tar.ToArray()));
+        string[] expected = ["log-12%3A30.txt", "%6Eul.txt", "caf%E9", "caf%E8", "2~caf%E8", "a%2E/b", "model"];
+        Assert.All(expected, name => Assert.True(File.Exists(_scratch[name]), name));
+        Assert.Contains("log-12%3A30.txt", Assert.Single(archive.Warnings));
+    }
+
+    [Fact]
+    public void Of_changes_that_do_not_fit_the_newest_files_are_kept()
+    {
+        ProjectOf(("c/old", new string('1', 20_000)), ("c/new", new string('1', 20_000)), (".cache/a", ""),
+            ("src/__pycache__/a.pyc", ""));
+        File.SetLastWriteTimeUtc(_scratch["c/old"], DateTime.UnixEpoch);
+        ResultFiles.RemoveUnkept(_scratch.DirectoryPath);
+        Assert.StartsWith("c/old (", ResultFiles.Trim(_scratch.DirectoryPath, capacityBytes: 30_000));
+        var left = Directory.GetFileSystemEntries(_scratch.DirectoryPath, "*", SearchOption.AllDirectories);
+        Assert.Equal([_scratch["c"], _scratch["c/new"]], left);
+    }
+
+    [Theory]
+    [InlineData("a:Failed a:Failed a:Failed b:Succeeded", "a")]
+    [InlineData("a:Failed a:Failed b:Succeeded", "")]
+    [InlineData("a:Failed a:Failed a:Failed a:Succeeded b:Succeeded", "")]
+    [InlineData("a:Failed a:Failed a:Failed b:Succeeded b:Failed b:Failed b:Failed", "")]
+    [InlineData("a:Failed a:Failed a:Failed", "")]
+    public void A_job_avoids_a_node_of_quick_failures_only_while_another_does_better(string runs, string avoided)
+    {
+        var pods = runs.Split(' ').Select((run, at) => PodOf("a", at, $$"""
+            spec: {nodeName: {{run.Split(':')[0]}} }
+            status:
+              phase: {{run.Split(':')[1]}}
+              containerStatuses:
+              - state: {terminated: {startedAt: '1970-01-01T00:0{{at}}:00Z', finishedAt: '1970-01-01T00:0{{at}}:01Z'} }
+            """)).ToList();
+        Assert.Equal(avoided, AvoidedNodes.Of(pods, DateTimeOffset.UnixEpoch.AddMinutes(10)));
+        Assert.Equal("", AvoidedNodes.Of(pods, DateTimeOffset.UnixEpoch.AddHours(1)));
     }
 
     [Fact]
@@ -99,19 +168,19 @@ public sealed class JobTests : IDisposable
         var time = new FakeTimeProvider();
         var store = new ResultStore(_scratch.DirectoryPath, limitBytes: 5000, time);
         var pod = PodOf($"{Guid.NewGuid()}", 0, "spec: {volumes: [{name: output, emptyDir: {}}]}");
-        File.WriteAllText($"{Directory.CreateDirectory(store.OutputOf(pod)!).FullName}/a", "1");
+        File.WriteAllText($"{Directory.CreateDirectory(store.OutputOf(pod)!).FullName}/a", new string('1', 50_000));
         store.Add(pod, hasSucceeded: true);
 
         store = new(_scratch.DirectoryPath, limitBytes: 5000, time);
         store.Load();
-        Assert.Throws<VolumeMountException>(() => store.RequireSpace(pod));
-        store.RequireSpace(pod with { Metadata = pod.Metadata with { Namespace = "other" } });
+        Assert.Equal(JobMarkers.NoSpaceReason, store.CheckSpace(pod)?.Reason);
+        Assert.Null(store.CheckSpace(pod with { Metadata = pod.Metadata with { Namespace = "other" } }));
         Assert.Null(store.Find("other", $"{store.List("team").Single()}"));
         time.Advance(TimeSpan.FromSeconds(60));
         Assert.Empty(store.Expired());
         time.Advance(TimeSpan.FromSeconds(1));
         store.Delete("team", Assert.Single(store.Expired()).Result);
-        store.RequireSpace(pod);
+        Assert.Null(store.CheckSpace(pod));
     }
 
     [Theory]

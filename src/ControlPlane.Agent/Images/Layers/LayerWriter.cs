@@ -46,6 +46,8 @@ internal sealed class LayerWriter : IDisposable
     /// <summary>The most content that a volume's files may have, excluding holes. Null for no limit.</summary>
     public long? CapacityBytes { get; init; }
 
+    public bool IsOverCapacity => _writtenBytes > CapacityBytes;
+
     /// <summary>The first owner or attribute that was skipped, as a phrase that follows "cannot", or null.</summary>
     public string? FirstLoss { get; private set; }
 

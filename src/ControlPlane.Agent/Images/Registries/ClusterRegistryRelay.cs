@@ -1,10 +1,13 @@
 using System.Collections.Concurrent;
 using System.Net;
-using System.Net.Sockets;
 using System.Security.Cryptography;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Agent.Images.Registries;
 
@@ -25,52 +28,41 @@ internal sealed class ClusterRegistryRelay(IImageSource containerd, HttpMessageI
         ImageReference name, RegistryLogin? login, CancellationToken cancellationToken)
     {
         if (name.Registry != ImageTag.RegistryHost) return await containerd.PullAsync(name, login, cancellationToken);
-        var alias = name with
-        {
-            Registry = FreeAddress(),
-            Repository = RandomNumberGenerator.GetHexString(32, lowercase: true),
-        };
-        using var listener = new HttpListener { Prefixes = { $"http://{alias.Registry}/v2/{alias.Repository}/" } };
-        listener.Start();
-        using var done = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var pull = containerd.PullAsync(alias, null, cancellationToken);
-        var requests = new List<Task>();
-        while (listener.GetContextAsync() is var next && await Task.WhenAny(pull, next) == next)
-        {
-            requests.Add(RelayAsync(await next, name.Repository, done.Token));
-        }
+        var secret = RandomNumberGenerator.GetHexString(32, lowercase: true);
 
-        await done.CancelAsync();
-        await Task.WhenAll(requests).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        var image = await pull;
+        // containerd tries TLS first. Kestrel responds to that with 400 at once, upon which it uses plain HTTP.
+        var builder = WebServers.CreateBuilder(
+            NullLoggerFactory.Instance, TimeSpan.Zero, kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        await using var server = builder.Build();
+        server.Run(http => RelayAsync(http, secret, name.Repository));
+        await server.StartAsync(cancellationToken);
+        var alias = name with { Registry = new Uri(server.Urls.Single()).Authority, Repository = secret };
+        var image = await containerd.PullAsync(alias, null, cancellationToken);
         _aliases[name] = alias;
         return image;
     }
 
-    private async Task RelayAsync(HttpListenerContext http, string repository, CancellationToken cancellationToken)
+    private async Task RelayAsync(HttpContext http, string secret, string repository)
     {
-        using var response = http.Response;
-        response.StatusCode = (int)HttpStatusCode.BadGateway;
-        if (http.Request.Url?.Segments is not [_, _, _, ("manifests/" or "blobs/") and var kind, var reference]) return;
-        using var request = new HttpRequestMessage(http.Request.HttpMethod == "HEAD" ? HttpMethod.Head : HttpMethod.Get,
-            $"https://{ImageTag.RegistryHost}/v2/{repository}/{kind}{reference}");
-        using var upstream = await cluster.SendAsync(request, cancellationToken);
+        var response = http.Response;
+        response.StatusCode = StatusCodes.Status404NotFound;
+        if (http.Request.Path.ToUriComponent().Split('/')
+            is not ["", "v2", var given, ("manifests" or "blobs") and var kind, var reference] || given != secret)
+        {
+            return;
+        }
+
+        using var request = new HttpRequestMessage(http.Request.Method == "HEAD" ? HttpMethod.Head : HttpMethod.Get,
+            $"https://{ImageTag.RegistryHost}/v2/{repository}/{kind}/{reference}");
+        using var upstream = await cluster.SendAsync(request, http.RequestAborted);
         response.StatusCode = (int)upstream.StatusCode;
         response.ContentType = upstream.Content.Headers.ContentType?.ToString();
-        if (upstream.Content.Headers.ContentLength is { } length) response.ContentLength64 = length;
+        response.ContentLength = upstream.Content.Headers.ContentLength;
         if (upstream.Headers.TryGetValues("Docker-Content-Digest", out var digests))
         {
             response.Headers["Docker-Content-Digest"] = digests.First();
         }
 
-        await upstream.Content.CopyToAsync(response.OutputStream, cancellationToken);
-    }
-
-    // HttpListener cannot bind port 0. If another process takes the port first, the pull fails and is retried.
-    private static string FreeAddress()
-    {
-        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        return socket.LocalEndPoint!.ToString()!;
+        await upstream.Content.CopyToAsync(response.Body, http.RequestAborted);
     }
 }

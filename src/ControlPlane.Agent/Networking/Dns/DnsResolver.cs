@@ -28,6 +28,9 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
     public static IEnumerable<IPEndPoint> HostServers() => ResolvConf.OfHost().Servers
         .Where(server => IPAddress.IsValid(server)).Select(server => new IPEndPoint(IPAddress.Parse(server), Port));
 
+    /// <summary>Returns whether a lowercase name in the cluster domain has a record.</summary>
+    public bool Resolves(string name) => _zone?.Find(name) is { Count: > 0 };
+
     public void Set(ClusterZone names)
     {
         _zone = names;

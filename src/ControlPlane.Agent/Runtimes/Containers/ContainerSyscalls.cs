@@ -233,7 +233,8 @@ internal static class ContainerSyscalls
         ChangeDirectory(calls, workingDirectory);
     }
 
-    private static void Execute(
+    /// <summary>Adds the steps that execute a command, which is looked up in the variables' PATH.</summary>
+    public static void Execute(
         SyscallScript calls, IReadOnlyList<string> argv, IReadOnlyDictionary<string, string> variables)
     {
         // glibc's posix_spawn leaves its two internal signals ignored, and execve would preserve that.

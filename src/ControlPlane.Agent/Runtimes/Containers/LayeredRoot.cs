@@ -15,6 +15,13 @@ internal sealed class LayeredRoot(IReadOnlyList<string> layers)
     /// <param name="mounts">Resolved mount points. They hide the image's symlinks below them.</param>
     public string Resolve(string path, IReadOnlyCollection<string> mounts) => Find(path, mounts).Path;
 
+    /// <summary>Returns the host's directories that make up a directory of the image, highest first.</summary>
+    public List<string> DirectoriesOf(string path)
+    {
+        var found = Find(path, []);
+        return [.. found.Layers.Select(layer => layer + found.Path).Where(Directory.Exists)];
+    }
+
     /// <summary>Returns the content of a regular file, or null if the image has none at this path.</summary>
     public string? ReadText(string path) => Find(path, []) is { Layers: [var layer, ..] } found
         ? UnpackedLayer.ReadText(layer, FileSyscalls.NameOf(found.Path)) : null;

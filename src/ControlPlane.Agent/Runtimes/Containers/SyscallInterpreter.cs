@@ -10,6 +10,9 @@ namespace ControlPlane.Agent.Runtimes.Containers;
 /// </summary>
 internal static class SyscallInterpreter
 {
+    /// <summary>Where an embedded script starts in the file: a multiple of every page size.</summary>
+    public const int ScriptOffset = 1 << 16;
+
     private static readonly Lazy<int> File = new(() =>
     {
         // Move it above the descriptors passed to children. Otherwise one of them would replace it and be executed.
@@ -30,13 +33,17 @@ internal static class SyscallInterpreter
         : $"Containers are supported only on x86-64 and arm64, but this host is {RuntimeInformation.OSArchitecture}.";
 
     /// <summary>Builds the ELF file: code at 0x10000000 and a zero-filled segment for the script.</summary>
-    internal static byte[] BuildExecutable()
+    /// <param name="script">
+    /// Becomes part of the file, at <see cref="ScriptOffset"/>. Descriptor 3 must then be closed at the start.
+    /// </param>
+    internal static byte[] BuildExecutable(ReadOnlySpan<byte> script = default)
     {
         const long codeAddress = 0x10000000;
         const int headerBytes = 64, segmentBytes = 56, segmentCount = 3;
         const int codeOffset = headerBytes + segmentCount * segmentBytes;
         var code = Convert.FromHexString(CpuArchitecture.OfHost.Code);
-        var file = new byte[codeOffset + code.Length];
+        var codeEnd = codeOffset + code.Length;
+        var file = new byte[script.IsEmpty ? codeEnd : ScriptOffset + script.Length];
         void Short(int at, int value) => BinaryPrimitives.WriteInt16LittleEndian(file.AsSpan(at), (short)value);
         void Int(int at, int value) => BinaryPrimitives.WriteInt32LittleEndian(file.AsSpan(at), value);
         void Long(int at, long value) => BinaryPrimitives.WriteInt64LittleEndian(file.AsSpan(at), value);
@@ -63,10 +70,13 @@ internal static class SyscallInterpreter
         Short(54, segmentBytes);
         Short(56, segmentCount);
         const int load = 1, stack = 0x6474e551, execute = 1, write = 2, read = 4, page = 4096;
-        Segment(0, load, read | execute, codeAddress, file.Length, file.Length, page);
-        Segment(1, load, read | write, SyscallScript.Address, 0, SyscallScript.MemoryBytes, page);
+        Segment(0, load, read | execute, codeAddress, codeEnd, codeEnd, page);
+        Segment(1, load, read | write, SyscallScript.Address, script.Length, SyscallScript.MemoryBytes, page);
         Segment(2, stack, read | write, 0, 0, 0, 16);
         code.CopyTo(file.AsSpan(codeOffset));
+        if (script.IsEmpty) return file;
+        Long(headerBytes + segmentBytes + 8, ScriptOffset);
+        script.CopyTo(file.AsSpan(ScriptOffset));
         return file;
     }
 

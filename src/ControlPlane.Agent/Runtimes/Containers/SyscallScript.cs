@@ -55,6 +55,9 @@ internal sealed class SyscallScript
     /// </summary>
     public static long JumpAddressOf(int step) => AddressOf(step) + (AfterPositiveField * sizeof(long));
 
+    /// <summary>Returns where a step stores one of its arguments, so that another call can write it.</summary>
+    public static long ArgumentAddressOf(int step, int argument) => AddressOf(step) + ((1 + argument) * sizeof(long));
+
     public Argument Bytes(ReadOnlySpan<byte> bytes)
     {
         while (_data.Length % sizeof(long) != 0) _data.WriteByte(0);

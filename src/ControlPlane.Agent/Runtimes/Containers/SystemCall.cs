@@ -43,6 +43,9 @@ internal sealed class SystemCall(string name, uint onX64, uint onArm64)
     public static readonly SystemCall SetHostName = new("sethostname", 170, 161);
     public static readonly SystemCall Execve = new("execve", 59, 221);
     public static readonly SystemCall Wait4 = new("wait4", 61, 260);
+    public static readonly SystemCall WaitId = new("waitid", 247, 95);
+    public static readonly SystemCall Kill = new("kill", 62, 129);
+    public static readonly SystemCall WaitForSignal = new("rt_sigtimedwait", 128, 137);
     public static readonly SystemCall ExitGroup = new("exit_group", 231, 94);
     public static readonly SystemCall SetSid = new("setsid", 112, 157);
     public static readonly SystemCall SetProcessGroup = new("setpgid", 109, 154);

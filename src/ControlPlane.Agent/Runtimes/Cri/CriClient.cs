@@ -1,6 +1,9 @@
 using System.Globalization;
+using System.Text.Json.Nodes;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Runtimes.Containers;
+using ControlPlane.Api.Documents;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
 using Grpc.Core;
@@ -95,7 +98,46 @@ internal sealed class CriClient : IImageSource, IDisposable
         return await FindAsync(name, cancellationToken) ?? throw new IOException($"{name} was removed after its pull");
     }
 
+    /// <summary>Returns an image's files (null without the overlayfs snapshotter) and its HOME.</summary>
+    public async Task<(LayeredRoot? Root, string? Home)> InspectAsync(string id, CancellationToken cancellationToken)
+    {
+        var request = new ImageStatusRequest { Image = new() { Text = id }, Verbose = true };
+        var status = await CallAsync(_images.ImageStatusAsync, request, cancellationToken);
+        var info = JsonNode.Parse(status.Info.GetValueOrDefault("info", "{}"));
+        var home = info.Texts("imageSpec", "config", "Env").LastOrDefault(one => one.Split('=') is ["HOME", _]);
+        var layers = await FindLayersAsync(info.Text("chainID"), cancellationToken);
+        return (layers is null ? null : new LayeredRoot(layers), home?["HOME=".Length..]);
+    }
+
     public void Dispose() => _channel.Dispose();
+
+    // CRI does not reveal the layers, but the mount options of a view do. They last as long as the image.
+    private async Task<string[]?> FindLayersAsync(string chainId, CancellationToken cancellationToken)
+    {
+        const string lower = "lowerdir=";
+        var snapshots = new Snapshots.SnapshotsClient(_channel);
+        var headers = new Metadata { { "containerd-namespace", "k8s.io" } };
+        var view = new SnapshotName { Snapshotter = "overlayfs", Key = $"view-{Guid.NewGuid():n}", Parent = chainId };
+        SnapshotMounts mounts;
+        try
+        {
+            mounts = await CallAsync(
+                (request, call) => snapshots.ViewAsync(request, call.WithHeaders(headers)), view, cancellationToken);
+        }
+        catch (CriException failure) when (!failure.IsOutcomeUnknown)
+        {
+            return null;
+        }
+
+        // The view has no lease, so containerd's GC removes it too.
+        Task removal = CallAsync(
+            (request, call) => snapshots.RemoveAsync(request, call.WithHeaders(headers)), view, cancellationToken);
+        await removal.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (mounts.Items is not [var mount]) return null;
+        if (mount.Type == "bind") return [mount.Source];
+        return mount.Options.FirstOrDefault(one => one.StartsWith(lower, StringComparison.Ordinal))?[lower.Length..]
+            .Split(':');
+    }
 }
 
 /// <summary>A CRI call failed or got no response.</summary>

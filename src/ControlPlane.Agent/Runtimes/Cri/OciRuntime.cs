@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
@@ -7,6 +8,7 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Processes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Platform;
 
@@ -116,14 +118,18 @@ internal sealed class OciRuntime : IHostRuntime
             using var pinned = new PinnedPaths(_data);
             var mounts = EtcFiles.AddTo(volumes, pod, directory.Etc, network, _network.NameServerFor(pod, network))
                 .Select(pinned.Pin);
+            var task = new TaskMounts(pod, specification, directory, stem, pinned, _journal);
+            var (root, home) = task.NeedsImage ? await _cri.InspectAsync(image.Digest, cancellationToken) : default;
+            mounts = task.AddTo(mounts, root, variables.GetValueOrDefault("HOME") ?? home);
             var config = _configs.ContainerOf(pod, specification, attempt, image, variables,
                 TerminationMessages.AddMount(mounts, specification, stem), target,
                 ContainerResources.OomScoreOf(pod, specification, node.Allocatable));
             config.Annotations.Add(devices.Grant.Annotations);
             config.CdiDevices.Add(devices.Grant.CdiDevices.Select(device => new CriName { Text = device.Name }));
             var sandboxConfig = await _sandboxes.ConfigOfAsync(pod, cancellationToken);
-            var id = await RunAsync(
-                new() { SandboxId = sandbox, Sandbox = sandboxConfig, Config = config }, stem, cancellationToken);
+            var run = new CreateRun { SandboxId = sandbox, Sandbox = sandboxConfig, Config = config };
+            var created = await CreateAsync(run, specification, task.InitFile, cancellationToken);
+            var id = await RunAsync(created, stem, cancellationToken);
             _runs.Track(stem, id, container, attempt, WithMessage(report, pod), isAdopted: false);
             return new PodInput.Started(container, attempt, _time.GetUtcNow(), image.Digest);
         }
@@ -244,10 +250,28 @@ internal sealed class OciRuntime : IHostRuntime
             ?? throw new CannotRunException($"target container {name} is not running: omit --target");
     }
 
-    /// <returns>The ID of a container that has started, or may have.</returns>
-    private async Task<string> RunAsync(CreateRun run, string stem, CancellationToken cancellationToken)
+    /// <param name="initFile">See <see cref="TaskMounts.InitFile"/>.</param>
+    private async Task<CriName> CreateAsync(
+        CreateRun run, Container container, string? initFile, CancellationToken cancellationToken)
     {
+        if (initFile is not null) run.Config.Command.Insert(0, TaskInit.Path);
         var id = await _cri.CallAsync(_cri.Runtime.CreateContainerAsync, run, cancellationToken);
+        if (initFile is null) return id;
+
+        // Only the OCI spec has all variables: containerd adds those of the image and of CDI devices.
+        var request = new CriStatusRequest { Id = id.Text, Verbose = true };
+        var status = await _cri.CallAsync(_cri.Runtime.ContainerStatusAsync, request, cancellationToken);
+        var process = JsonNode.Parse(status.Info.GetValueOrDefault("info", "{}")).At("runtimeSpec", "process")
+            ?? throw new IOException("containerd did not return the container's OCI spec");
+        var variables = new Dictionary<string, string>();
+        foreach (var pair in process.Texts("env").Select(one => one.Split('=', 2))) variables[pair[0]] = pair[^1];
+        TaskInit.Write(initFile, container, [.. process.Texts("args").Skip(1)], variables);
+        return id;
+    }
+
+    /// <returns>The ID of a container that has started, or may have.</returns>
+    private async Task<string> RunAsync(CriName id, string stem, CancellationToken cancellationToken)
+    {
         File.WriteAllBytes(ChunkIndex.PathOf(stem), []);
         File.WriteAllBytes(stem + ".log", []);
         File.WriteAllText(IdFileOf(stem), id.Text);

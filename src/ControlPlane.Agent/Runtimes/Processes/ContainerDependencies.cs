@@ -3,9 +3,11 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
-using ControlPlane.Agent.Results;
+using ControlPlane.Agent.Transfers;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Agent.Volumes.External;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Images;
@@ -24,7 +26,10 @@ internal sealed class ContainerDependencies(
 
     public required DeviceAllocator Devices { get; init; }
 
-    public ResultStore? Results { get; init; }
+    public TaskFiles? Files { get; init; }
+
+    /// <summary>See <c>HostNetworking.LacksName</c>.</summary>
+    public Func<string, bool>? LacksName { get; init; }
 
     /// <summary>Whether the runtime enforces <see cref="BindMount.DevicePermissions"/>.</summary>
     public bool HasDeviceCgroup { get; init; }
@@ -37,7 +42,8 @@ internal sealed class ContainerDependencies(
     public async Task<(ContainerVariables Environment, List<BindMount> Mounts, ContainerDevices Devices)> ResolveAsync(
         Pod pod, Container container, HostInfo node, StoredImage? image, CancellationToken cancellationToken)
     {
-        Results?.RequireSpace(pod);
+        var inputs = Files is null ? [] : await Files.RequireAsync(pod);
+        RequireHost(pod);
 
         // The ingress proxy can use its token volume without a mount.
         var getsVolumes = image is not null || IngressProxyPod.Is(pod);
@@ -64,10 +70,12 @@ internal sealed class ContainerDependencies(
         foreach (var volume in mounted)
         {
             var request = requests[volume.Name];
-            if (request.IsReadOnly || volume.PersistentVolumeClaim?.ReadOnly == true) readOnly.Add(volume.Name);
+            var isReadOnly = request.IsReadOnly || volume.PersistentVolumeClaim?.ReadOnly == true;
+            if (isReadOnly || inputs.ContainsKey(volume.Name)) readOnly.Add(volume.Name);
             paths[volume.Name] = volume switch
             {
                 { HostPath: { } host } => PrepareHostPath(pod, container, volume.Name, host),
+                { EmptyDir: not null } when inputs.TryGetValue(volume.Name, out var input) => input,
                 { EmptyDir: not null } => volumes.CreateEmptyDir(volume),
                 _ when ProjectedFiles.IsProjected(volume) => volumes.Project(volume, node, sources,
                     (await TokenVolumes.FilesOfAsync(pod, volume, reader.Tokens, cancellationToken)).Files),
@@ -80,12 +88,7 @@ internal sealed class ContainerDependencies(
             };
         }
 
-        foreach (var (name, _) in container.VolumeDevices.Where(device => readOnly.Contains(device.Name)))
-        {
-            if (HasDeviceCgroup || IsReadOnlyDevice(paths[name])) continue;
-            throw new VolumeMountException(name, "it is readOnly, but its driver provides a writable device, which "
-                + "this runtime cannot restrict; use a node with --runtime oci, or remove readOnly");
-        }
+        RequireReadOnlyDevices(container, paths, readOnly);
 
         // After the volumes, so that waiting for one does not repeat a plug-in's PreStartContainer.
         var devices = await PrepareDevicesAsync(pod, container, image, cancellationToken);
@@ -98,6 +101,23 @@ internal sealed class ContainerDependencies(
         if (isConfined) GpuVariables.Confine(environment, gpus.Concat(devices.Grant.Variables));
         var mounts = volumes.Bind(container, paths, environment, readOnly);
         return (environment, [.. mounts, .. devices.Mounts], devices);
+    }
+
+    private void RequireHost(Pod pod)
+    {
+        if (pod.Metadata.Annotations?.GetValueOrDefault(JobMarkers.AwaitHost) is not { } host) return;
+        var isMissing = LacksName?.Invoke($"{host}.{pod.Metadata.Namespace}.svc.{ClusterNetwork.Domain}") == true;
+        if (isMissing) throw new VolumePendingException($"the name {host} of the first task does not resolve yet");
+    }
+
+    private void RequireReadOnlyDevices(Container container, Dictionary<string, string> paths, HashSet<string> readOnly)
+    {
+        foreach (var (name, _) in container.VolumeDevices.Where(device => readOnly.Contains(device.Name)))
+        {
+            if (HasDeviceCgroup || IsReadOnlyDevice(paths[name])) continue;
+            throw new VolumeMountException(name, "it is readOnly, but its driver provides a writable device, which "
+                + "this runtime cannot restrict; use a node with --runtime oci, or remove readOnly");
+        }
     }
 
     private async Task<ContainerDevices> PrepareDevicesAsync(

@@ -94,25 +94,25 @@ internal sealed class NativeContainers(
             [.. image.Layers.Reverse().Select(layer => Path.GetFullPath(layer, Path.GetFullPath(store.Layers)))]);
         var user = UserOf(pod, container, image, root);
         var security = SecurityOf(pod, container);
-        if (security != security.WithoutDeviceAccess())
-        {
-            journal.RecordEvent(pod, pod.Spec.IndexOf(container.Name), "Warning", "CapabilityIgnored",
-                "This runtime grants MKNOD only together with SYS_ADMIN; add that, or use a node with --runtime oci");
-        }
-
+        WarnOfDevices(pod, container, security);
         environment.TryAdd("HOME", user.Home);
         if (container.Tty == true) environment.TryAdd("TERM", "xterm");
-        foreach (var left in Directory.EnumerateDirectories(Path.GetDirectoryName(stem)!, "*" + RootSuffix))
-        {
-            RecursiveDelete.Delete(left);
-        }
-
+        RemoveEarlierRoots(stem);
         if (!store.TryUse(image, directory.LayerReferenceFile))
         {
             throw new IOException($"image {image.Name} was just removed; pulling it again");
         }
 
         VolumeFiller.Fill(pod, container, user, mounts, root, directory);
+        using var pinned = new PinnedPaths(directory.Data);
+        var task = new TaskMounts(pod, container, directory, stem, pinned, journal);
+        mounts = task.AddTo(mounts, root, environment["HOME"]);
+        if (task.InitFile is { } init)
+        {
+            TaskInit.Write(init, container, argv, environment);
+            argv = [TaskInit.Path];
+        }
+
         var shared = new PodNamespaces(directory.NamespacesPath);
         shared.Ensure(pod, network);
         if (target is null && pod.Spec.ShareProcessNamespace == true) target = shared.EnsurePause(network);
@@ -211,6 +211,21 @@ internal sealed class NativeContainers(
     }
 
     public ValueTask DisposeAsync() => images.DisposeAsync();
+
+    private void WarnOfDevices(Pod pod, Container container, ContainerSecurity security)
+    {
+        if (security == security.WithoutDeviceAccess()) return;
+        journal.RecordEvent(pod, pod.Spec.IndexOf(container.Name), "Warning", "CapabilityIgnored",
+            "This runtime grants MKNOD only together with SYS_ADMIN; add that, or use a node with --runtime oci");
+    }
+
+    private static void RemoveEarlierRoots(string stem)
+    {
+        foreach (var left in Directory.EnumerateDirectories(Path.GetDirectoryName(stem)!, "*" + RootSuffix))
+        {
+            RecursiveDelete.Delete(left);
+        }
+    }
 
     /// <summary>
     /// Resolves the image's symlinks in mount targets, so that a dangling symlink gets its target created.

@@ -69,6 +69,7 @@ internal sealed class ProcessRuntime : IHostRuntime
         _tasks = tasks;
         _logs = new(tasks, time, logSizeMaxBytes);
         AtomicFile.CreateDirectory(PodDirectory.Root(_data));
+        PinnedPaths.CleanUp(_data);
     }
 
     public string Scheme => "process";

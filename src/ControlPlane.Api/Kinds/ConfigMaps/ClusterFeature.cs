@@ -152,6 +152,14 @@ public sealed record ClusterFeature(string Name, string Description)
         "On a host that is low on memory or disk, evict builds and tasks first, and pods with a claim last",
         check: "A task that uses more than it requests is then evicted before a service that does");
 
+    internal static ClusterFeature LostTasks { get; } = Add(ProductRelease.V07, "lost-tasks",
+        "Start a task of `job run` again elsewhere once its node has been unreachable for five minutes",
+        check: "Its first copy may still run. Give a job that must not run twice `--lost-after never`");
+
+    internal static ClusterFeature RegistryShares { get; } = Add(ProductRelease.V07, "registry-shares",
+        "Limit each namespace to half of the registry, unless `--registry-namespace-quota` is set",
+        check: "A namespace that has more keeps its images, but cannot push");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

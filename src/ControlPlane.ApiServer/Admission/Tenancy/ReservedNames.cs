@@ -71,6 +71,8 @@ internal static class ReservedNames
         new(Pod.Resource, Reclaiming.RevocableAnnotation, ReservedFor.Scheduler) { IsFinal = true },
         // Pod Security checks it only on create.
         new(Pod.Resource, DynamicPorts.Annotation, ReservedFor.Creator),
+        new(Pod.Resource, TaskSource.Resume, ReservedFor.Creator),
+        new(Pod.Resource, TaskSource.Inputs, ReservedFor.Creator),
         new(Pod.Resource, Queue.SubmitterAnnotation, ReservedFor.System),
         new(Job.Resource, Queue.SubmitterAnnotation, ReservedFor.System),
         new(WorkflowRun.Resource, Queue.SubmitterAnnotation, ReservedFor.System),

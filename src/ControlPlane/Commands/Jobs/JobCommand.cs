@@ -2,6 +2,7 @@ using System.CommandLine;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Apps.Jobs;
 using ControlPlane.Cli;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Jobs;
 
@@ -17,10 +18,10 @@ internal static class JobCommand
         """)
     {
         JobRunCommand.Create(terminal), List(terminal), Logs(terminal), Fetch(terminal), Retry(terminal),
-        Named(terminal, "cancel", "Stop a job. Its logs and results stay.", "lr",
-            (_, cluster, name, stop) => new JobLauncher(cluster, terminal).CancelAsync(name, stop)),
-        Named(terminal, "delete", "Delete a finished job and its results.", "lr",
-            (_, cluster, name, stop) => new JobLauncher(cluster, terminal).DeleteAsync(name, stop)),
+        Ending(terminal, "cancel", "Stop jobs. Their logs and results stay.",
+            (launcher, name, stop) => launcher.CancelAsync(name, stop)),
+        Ending(terminal, "delete", "Delete finished jobs and their results.",
+            (launcher, name, stop) => launcher.DeleteAsync(name, stop)),
     };
 
     private static CommandWithExamples List(Terminal terminal)
@@ -28,11 +29,17 @@ internal static class JobCommand
         var command = new CommandWithExamples(
             "list", "List the namespace's jobs, why they wait, and what is free.", "controlplane job list");
         var json = JsonOutput.AddTo(command);
+        var wide = new Option<bool>("--wide") { Description = "Add each job's duration, nodes and command" };
+        var last = new Option<int?>("--last") { HelpName = "N", Description = "Only the newest N jobs" };
+        command.Add(wide);
+        command.Add(last);
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, stop) =>
         {
+            var listing = new JobListing(json.IsWanted(parsed), parsed.GetValue(wide), parsed.GetValue(last));
+            if (listing.LastCount < 1) throw new InputException($"--last: {listing.LastCount} must be 1 or more");
             using var cluster = options.Connect(parsed, terminal);
-            return await JobTable.PrintAsync(cluster, terminal, json.IsWanted(parsed), stop);
+            return await JobTable.PrintAsync(cluster, terminal, listing, stop);
         });
         return command;
     }
@@ -62,7 +69,7 @@ internal static class JobCommand
             Description = "Gets a directory for each task (default: results/NAME)",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var command = Named(terminal, "fetch", "Download what a job's tasks wrote to $OUTPUT_DIR.", "lr results/",
+        var command = Named(terminal, "fetch", "Download the files that a job's tasks have written.", "lr results/",
             (parsed, cluster, name, stop) =>
             {
                 var target = parsed.GetValue(directory) ?? Path.Combine("results", name);
@@ -75,9 +82,40 @@ internal static class JobCommand
     private static CommandWithExamples Retry(Terminal terminal)
     {
         var detach = JobRunCommand.NewDetachOption();
+        var time = new DurationOption("--time", "Another time limit for each task");
+        var memory = new Option<string?>("--memory") { HelpName = "SIZE", Description = "Another limit of memory" };
         return Named(terminal, "retry", "Run the failed tasks of a job again, with the same image.", "lr",
             (parsed, cluster, name, stop) =>
-                new JobLauncher(cluster, terminal).RetryAsync(name, parsed.GetValue(detach), stop), detach);
+            {
+                var limits = new RetryLimits(time.Find(parsed), parsed.GetValue(memory));
+                JobRequest.RequireLimits(limits.Time, limits.Memory);
+                return new JobLauncher(cluster, terminal).RetryAsync(name, limits, parsed.GetValue(detach), stop);
+            }, detach, time, memory);
+    }
+
+    private static CommandWithExamples Ending(
+        Terminal terminal, string verb, string description, Func<JobLauncher, string, CancellationToken, Task> end)
+    {
+        var confirmation = new Confirmation(terminal);
+        confirmation.Option.Description = "Do not ask on a terminal about another user's job";
+        var others = new ObjectArgument<string[]>("MORE", "jobs")
+        {
+            Description = "Further jobs",
+            Arity = ArgumentArity.ZeroOrMore,
+        };
+        var command = Named(terminal, verb, description, "lr", async (parsed, cluster, name, stop) =>
+        {
+            var launcher = new JobLauncher(cluster, terminal)
+            {
+                ConfirmAsync = consequence => confirmation.AskAsync(parsed, consequence, stop),
+            };
+            string[] names = [name, .. parsed.GetValue(others) ?? []];
+            foreach (var one in names) JobRequest.RequireName(one);
+            foreach (var one in names.Distinct()) await end(launcher, one, stop);
+            return ExitCode.Success;
+        }, confirmation.Option);
+        command.Add(others);
+        return command;
     }
 
     private static CommandWithExamples Named(

@@ -44,6 +44,15 @@ internal sealed class JobRunCommand
     private readonly Option<string[]> _volume = Flag<string[]>("--volume", "CLAIM:PATH[:ro]",
         "Mount a PersistentVolumeClaim. Repeatable");
 
+    private readonly Option<string[]> _input = Flag<string[]>("--input", "JOB:PATH",
+        "Mount another job's results, once it has succeeded. Repeatable");
+
+    private readonly Option<bool> _resume =
+        new("--resume") { Description = "Start a task that runs again with the files of its last run" };
+
+    private readonly Option<bool> _endWithRankZero =
+        new("--end-with-rank-0") { Description = "With --nodes: succeed, and stop the others, once task 0 succeeds" };
+
     private readonly Option<string[]> _port = Flag<string[]>("--port", "[LOCAL:]PORT",
         "Forward a port of 127.0.0.1 to the first task. Repeatable");
 
@@ -57,7 +66,13 @@ internal sealed class JobRunCommand
         "Mirrors and plain HTTP addresses of registries, as for `agent`");
 
     private readonly DurationOption _time = new("--time", "Time limit of each task (default: the queue's, or none)");
-    private readonly DurationOption _keep = new("--keep", "How long the job and its results stay", "168h");
+    private readonly DurationOption _grace = new("--grace", "Time between SIGTERM and SIGKILL (default: 30s)");
+
+    private readonly DurationOption _lostAfter = new("--lost-after",
+        "Start a task again once its node is unreachable for this long, or `never` (default: 5m, unless it can "
+        + "write to a volume or resumes)");
+
+    private readonly DurationOption _keep = new("--keep", "How long the job and its results stay at its end", "168h");
     private readonly DurationOption _timeout = new("--timeout", "Time limit for the build", "30m");
     private readonly Option<bool> _detach = NewDetachOption();
     private readonly Option<bool> _rebuild = new("--rebuild") { Description = "Install the packages again" };
@@ -87,6 +102,7 @@ internal sealed class JobRunCommand
             """)
         {
             _words, _name, _gpus, _cpus, _memory, _time, _array, _parallel, _nodes, _env, _secret, _volume, _port,
+            _input, _resume, _grace, _lostAfter, _endWithRankZero,
             _interactive, _tty, _detach, _keep, _image, _from, _rebuild, _registries, _timeout, _output,
         };
         var options = ClusterOptions.AddTo(command);
@@ -107,6 +123,11 @@ internal sealed class JobRunCommand
         Cpus = parsed.GetValue(_cpus) ?? "1",
         Memory = parsed.GetValue(_memory),
         Time = _time.Find(parsed),
+        Grace = _grace.Find(parsed),
+        LostAfter = parsed.GetValue(_lostAfter) == "never" ? Timeout.InfiniteTimeSpan : _lostAfter.Find(parsed),
+        Resumes = parsed.GetValue(_resume),
+        EndsWithRankZero = parsed.GetValue(_endWithRankZero),
+        Inputs = [.. (parsed.GetValue(_input) ?? []).Select(JobInput.Parse)],
         Array = parsed.GetValue(_array),
         Parallel = parsed.GetValue(_parallel),
         Nodes = parsed.GetValue(_nodes) ?? 1,

@@ -36,6 +36,7 @@ public sealed class WarningReasonsTests
         ["HostNetworking.cs"] = null,
         ["PodEventRecorder.cs"] = null,
         ["StatefulSetSync.cs"] = null,
+        ["TaskMounts.cs"] = null,
     };
 
     private static readonly DateTimeOffset Now = new(2026, 1, 1, 1, 0, 0, TimeSpan.Zero);

@@ -1,11 +1,11 @@
 using System.Runtime.InteropServices;
 using ControlPlane.Agent.Linux;
 
-namespace ControlPlane.Agent.Runtimes.Cri;
+namespace ControlPlane.Agent.Runtimes.Processes;
 
 /// <summary>
-/// Bind-mounts a container's subPaths at private locations until it has started. containerd follows symlinks, and a
-/// running container could swap in one that leads out of the volume.
+/// The mounts at private locations that a container needs only until it has started. These include its subPaths under
+/// containerd, which follows symlinks: a running container could swap in one that leads out of the volume.
 /// </summary>
 /// <param name="data">The agent's data directory.</param>
 internal sealed class PinnedPaths(string data) : IDisposable
@@ -15,6 +15,7 @@ internal sealed class PinnedPaths(string data) : IDisposable
     /// <summary>Removes mounts left by an agent that was killed during a container start.</summary>
     public static void CleanUp(string data)
     {
+        if (!Directory.Exists(Path.Combine(data, "pinned"))) return;
         foreach (var mountPoint in Directory.GetFileSystemEntries(DirectoryOf(data))) Remove(mountPoint);
     }
 
@@ -42,6 +43,13 @@ internal sealed class PinnedPaths(string data) : IDisposable
         {
             _ = Native.Close(part);
         }
+    }
+
+    /// <summary>Returns an empty directory, from which a mount is detached at the end.</summary>
+    public string NewMountPoint()
+    {
+        _mountPoints.Add(Directory.CreateDirectory(Path.Combine(DirectoryOf(data), $"{Guid.NewGuid():n}")).FullName);
+        return _mountPoints[^1];
     }
 
     public void Dispose() => _mountPoints.ForEach(Remove);

@@ -1,0 +1,62 @@
+using ControlPlane.Apps.Planning;
+using ControlPlane.Apps.Recipes;
+using ControlPlane.Apps.Settings;
+using ControlPlane.Platform;
+
+namespace ControlPlane.Apps.Jobs;
+
+/// <summary>Decides how a directory becomes a job's image: as for a deploy, but with the recipe for research.</summary>
+internal static class JobPlanner
+{
+    /// <exception cref="InputException">The directory does not say how to build it.</exception>
+    public static DeployPlan Plan(DeployRequest request, Project project, AppDefinition definition)
+    {
+        var (processes, settings) = definition;
+        var planner = new DeployPlanner(request, project, processes, settings);
+        if (request.Image is not null || settings.Build.Command is not null) return planner.Plan();
+        var recipe = ResearchRecipe.Detect(project);
+        LayerPlan plan;
+        try
+        {
+            var usual = planner.Plan();
+            if (usual is not LayerPlan layered) return usual;
+            plan = layered;
+        }
+        catch (InputException) when (IsUnrecognized())
+        {
+            plan = new(processes, [], "python:3", BuildScript: "") { IsDetected = true };
+        }
+
+        // A base image that the user has chosen may have the environment already.
+        var isPython = plan.BuildScript.Contains(PythonRecipe.Functions, StringComparison.Ordinal);
+        var isOpen = plan.BuildScript.Length == 0
+            && (plan.IsDetected ? plan.From.StartsWith("python:", StringComparison.Ordinal) : settings.RequestsBuild);
+        if (recipe is null || !(isPython || isOpen)) return plan.BuildScript.Length > 0 ? plan : WithoutBuild(plan);
+        var ignored = ProjectFiles.Ignored(project, [.. recipe.Files, recipe.Version.File]);
+        var hint = $"ignoring {string.Join(", ", ignored)}; if the job needs that, set build in {Appfile.FileName}";
+        return plan with
+        {
+            From = plan.IsDetected ? recipe.BaseImage : plan.From,
+            BuildScript = recipe.ScriptOf(usesWebCommand: false),
+            Dependencies = recipe.Dependencies,
+            Defaults = recipe.Defaults,
+            Variables = recipe.Variables,
+            MinimumVersion = recipe.Version.Minimum,
+            Report = [$"Detected {recipe.Title}: {string.Join(", ", recipe.Files)}"],
+            Warnings = ignored.Count == 0 ? [.. project.Warnings] : [.. project.Warnings, hint],
+        };
+
+        // As for `bash run.sh` or `torchrun`, which name no language.
+        bool IsUnrecognized() => PythonRecipe.Detect(project) is null && settings.Build.Dockerfile is null
+            && (request.From ?? settings.From) is null
+            && (recipe is not null || project.Sources.Any(path => path.EndsWith(".py", StringComparison.Ordinal)));
+
+        LayerPlan WithoutBuild(LayerPlan empty)
+        {
+            var remedy = recipe is null
+                ? $"list them in requirements.txt, or set build.command in {Appfile.FileName}"
+                : $"to install {recipe.Files[0]}, write `build: {{}}` in {Appfile.FileName}";
+            return empty with { Report = [$"No packages are installed: the job has those of {empty.From}; {remedy}"] };
+        }
+    }
+}
