@@ -112,7 +112,8 @@ internal sealed class Situations(string directory)
             IsPosted = false,
             IsAwaited = false,
         },
-        OfCluster("node", Object("v1", "Node", "gone", "spec: {}"), "node/gone is (not ready|unreachable)", "never") with
+        OfCluster("node", Object("v1", "Node", "gone", "spec: {}"), "node/gone is (not ready|unreachable)",
+            "never") with
         {
             IsOfDoctor = true,
         },
