@@ -29,6 +29,7 @@ public sealed class AgentHost : IAsyncDisposable
     private readonly ImmutableHashSet<string> _nodeNames;
     private readonly NodeStatusUpdater _nodeStatus;
     private readonly Informer _pods;
+    private readonly NodeFence _fence;
 
     /// <summary>Creates the agent. Nothing runs until <see cref="StartAsync"/> is called.</summary>
     public AgentHost(AgentOptions options)
@@ -40,9 +41,11 @@ public sealed class AgentHost : IAsyncDisposable
         var deadlines = _components.Add(new DeadlineQueue(options.Time, options.Logger));
         var name = options.NodeName ?? HostInspector.NodeName();
         var address = options.NodeAddress?.ToString() ?? HostInspector.Address();
+        var hostAddress = HostAddress.Of(options.DataDirectory, address, options.NodeAddress);
+        _fence = new NodeFence(options.Client, hostAddress, options.Time);
         _parts = options.Runtime == AgentRuntime.Simulated
             ? SimulatedAgentBuilder.Build(options, _components, deadlines, name, address)
-            : new HostAgentBuilder(options, _components, _tasks, name, address).Build(deadlines);
+            : new HostAgentBuilder(options, _components, _tasks, name, _fence).Build(deadlines);
         _runner = _parts.Runner;
         _nodeNames = [.. _parts.Nodes.Select(node => node.Name)];
         _pods = CreatePodInformer();
@@ -67,6 +70,12 @@ public sealed class AgentHost : IAsyncDisposable
 
     /// <summary>Faults if the agent cannot go on, in which case the process must exit.</summary>
     public Task WhenFailed => _tasks.WhenFailed;
+
+    /// <summary>
+    /// Completes with the reason if an agent on another host has the node. The caller must then dispose this one, and
+    /// stop its pods with <see cref="AgentCleanup"/>, which reports nothing to the API.
+    /// </summary>
+    public Task<string> WhenNodeLost => _fence.WhenLost;
 
     /// <summary>The number of pods that the agent tracks, including finished ones.</summary>
     public int PodCount => _runner.Count;
@@ -178,7 +187,10 @@ public sealed class AgentHost : IAsyncDisposable
     private NodeStatusUpdater CreateNodeStatusUpdater()
     {
         var settings = new NodeStatusUpdaterOptions(AgentId.ReadOrCreate(_options.DataDirectory),
-            _options.NodeGracePeriod, _options.NodeStatusInterval, _options.Logger, _options.Random);
+            _options.NodeGracePeriod, _options.NodeStatusInterval, _options.Logger, _options.Random)
+        {
+            Fence = _options.Runtime == AgentRuntime.Simulated ? null : _fence,
+        };
         return new(_options.Client, _options.Time, settings, _parts.Nodes, _parts.Pressure, _components.OnNodeChanged);
     }
 
@@ -196,6 +208,7 @@ public sealed class AgentHost : IAsyncDisposable
     private StreamSettings CreateStreamSettings(AgentOptions options) => new()
     {
         Client = options.Client,
+        Instance = _fence.Instance,
         Servers = _parts.Servers,
         WhenRegistered = _nodeStatus.WhenRegistered,
         OnHeartbeatAck = (Action<BeatAnswer>)_nodeStatus.OnHeartbeatAck + options.PollInterval.OnHeartbeatAck,

@@ -39,12 +39,12 @@ namespace ControlPlane.Agent;
 /// this order and stop in reverse, so mounts, networks and log files outlive the pods that use them.
 /// </remarks>
 /// <param name="name">The node's name.</param>
-/// <param name="address">The node's IP address.</param>
 internal sealed class HostAgentBuilder(
-    AgentOptions options, AgentComponents components, TaskSupervisor tasks, string name, string address)
+    AgentOptions options, AgentComponents components, TaskSupervisor tasks, string name, NodeFence fence)
 {
     private readonly IResourceClient _client = options.Client;
     private readonly string _data = Path.GetFullPath(options.DataDirectory);
+    private readonly string _address = fence.Address.Value;
     private readonly TimeProvider _time = options.Time;
     private readonly ILogger _logger = options.Logger;
 
@@ -109,7 +109,7 @@ internal sealed class HostAgentBuilder(
         var sources = CreateSourceReader(journal);
 
         var network = components.Add(
-            new HostNetworking(_data, IPAddress.Parse(address), name, journal, _time, _logger));
+            new HostNetworking(_data, IPAddress.Parse(_address), name, journal, _time, _logger));
         if (options.AlwaysRoutes) network.RequireRoutes();
         components.Add(new NetworkController(_client, network, tasks, _time, options.Random, _logger));
 
@@ -147,15 +147,20 @@ internal sealed class HostAgentBuilder(
         host.Volumes.Pods = runner;
         components.Add(runner);
         components.Add(new RecoveredPods(
-            runner, runtime, name, host.Sources.CachedVolume, options.ConfirmationTimeout, tasks, _time, _logger));
+            runner, runtime, name, host.Sources.CachedVolume, options.ConfirmationTimeout, tasks, _time, _logger)
+        {
+            IsFenced = () => fence.IsClosed,
+        });
+        fence.HasContainers = () => runner.Actors.Any(actor => actor.Running().Any());
+        fence.HasVolumes = () => new VolumeDirectories(_data).Names().Any();
         return runner;
     }
 
     private void AddFeatures(HostServices host, IHostRuntime runtime, PodRunner runner, ProcessMeter meter,
         LogRetention retention, HistoryStore history)
     {
-        components.Add(
-            new FloatingController(_client, host.Network, _data, () => runner.IsShuttingDown, tasks, _time, _logger));
+        bool MustYieldAddress() => runner.IsShuttingDown || fence.IsClosed;
+        components.Add(new FloatingController(_client, host.Network, _data, MustYieldAddress, tasks, _time, _logger));
         components.Add(CreateImageCollector());
         var recorder = components.Add(new UsageRecorder(
             meter.History, runner, runtime, name, _data, options.UsageInterval, tasks, _time, _logger)
@@ -192,7 +197,7 @@ internal sealed class HostAgentBuilder(
             capacity = new(capacity.Resources.SetItem("memory", Quantity.FromBytes(bytes).ToString()));
         }
 
-        return new(name, address, capacity, HostInspector.SystemInfo(runtime, Product.Version), CreateLabels())
+        return new(name, _address, capacity, HostInspector.SystemInfo(runtime, Product.Version), CreateLabels())
         {
             Taints = options.Taints,
             ExternalAddress = options.ExternalAddress?.ToString(),

@@ -120,9 +120,7 @@ internal static class NodeDocument
                     "agent has no disk pressure", now, pressure.Disk == before.Disk ? since : now),
                 Condition("PIDPressure", false, "AgentHasInsufficientPID",
                     "AgentHasSufficientPID", "agent has sufficient PID available", now, since),
-                Condition("Ready", !pressure.IsShuttingDown, "AgentReady", Node.ShutdownReason,
-                    pressure.IsShuttingDown ? "node is shutting down" : "agent is posting ready status", now,
-                    pressure.IsShuttingDown == before.IsShuttingDown ? since : now)),
+                Ready(node, pressure, now, pressure.IsReady == before.IsReady ? since : now)),
             ["addresses"] = new JsonArray(
                 new JsonObject { ["type"] = "InternalIP", ["address"] = node.Address },
                 new JsonObject { ["type"] = "Hostname", ["address"] = node.Name }),
@@ -146,6 +144,18 @@ internal static class NodeDocument
         if (node.ReclaimObstacle is { } why) reclaim["message"] = $"the node offers no revocable capacity: {why}";
         status["conditions"]!.AsArray().Insert(1, reclaim);
         return status;
+    }
+
+    private static JsonObject Ready(NodeIdentity node, NodePressure pressure, DateTimeOffset now, DateTimeOffset? since)
+    {
+        var (reason, message) = pressure switch
+        {
+            { IsShuttingDown: true } => (Node.ShutdownReason, "node is shutting down"),
+            { MovedTo: { } actual } => (Node.AddressLostReason, $"Its host has lost the address {node.Address}, and "
+                + $"is at {actual}. Give the address back, or run there: controlplane setup --node-ip {actual}."),
+            _ => ("AgentReady", "agent is posting ready status"),
+        };
+        return Condition("Ready", pressure.IsReady, reason, reason, message, now, since);
     }
 
     private static JsonObject Labels(NodeIdentity node)
@@ -203,6 +213,11 @@ internal readonly record struct NodePressure(bool Memory, bool Disk, string? Lim
 
     /// <summary>Makes the node not ready.</summary>
     public bool IsShuttingDown { get; init; }
+
+    /// <summary>The host's present address if it has lost the node's, which makes the node not ready.</summary>
+    public string? MovedTo { get; init; }
+
+    public bool IsReady => !IsShuttingDown && MovedTo is null;
 
     public static NodePressure Of(string data)
     {

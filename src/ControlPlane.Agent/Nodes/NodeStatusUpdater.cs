@@ -10,6 +10,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client;
 using ControlPlane.Platform;
@@ -31,6 +32,9 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
     // A status update costs a server about as much as this many Lease renewals.
     private const int RenewalsPerStatusMin = 10;
 
+    // Also how long a boot is delayed if the agent starts before the host has its address.
+    private static readonly TimeSpan FencedRetryInterval = TimeSpan.FromSeconds(2);
+
     private readonly IResourceClient _client;
     private readonly TimeProvider _time;
     private readonly NodeStatusUpdaterOptions _options;
@@ -44,6 +48,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
     private readonly TaskCompletionSource<Node> _withoutRange = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile RenewalSchedule _schedule;
     private int _registeredCount;
+    private volatile string? _movedTo;
 
     /// <param name="pressure">Called at every renewal.</param>
     /// <param name="onNodeRead">Called with the Node from the API at registration and periodically afterward.</param>
@@ -54,7 +59,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         _time = time;
         _options = options;
         _nodes = [.. nodes.Select(node => new ManagedNode(node))];
-        _pressure = pressure;
+        _pressure = () => pressure() with { MovedTo = _movedTo };
         _onNodeRead = onNodeRead;
         _schedule = new(options.GracePeriod);
         _tasks = new(options.Logger, time);
@@ -178,7 +183,8 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         // The leader acknowledges only ready nodes, so an outage before that left no status to repair.
         if (sentAt > managed.LeaseWrittenAt) managed.HasFailed = false;
         return due - sentAt < 2 * _schedule.Interval && due - managed.LeaseWrittenAt < LeaseIntervalOf(managed)
-            && !managed.HasFailed && !HasPressureChanged(managed);
+            && !managed.HasFailed && !HasPressureChanged(managed)
+            && _movedTo is null && _options.Fence is not { Address.IsLost: true };
     }
 
     private bool HasPressureChanged(ManagedNode managed)
@@ -216,6 +222,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
 
     private async Task RegisterAsync(ManagedNode managed, CancellationToken cancellationToken)
     {
+        string? lastRejection = null;
         for (var failures = 0; ;)
         {
             try
@@ -237,6 +244,12 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
                 }
 
                 return;
+            }
+            catch (NodeFencedException fenced)
+            {
+                if (fenced.Message != lastRejection) _options.Logger.LogError("{Reason}", fenced.Message);
+                lastRejection = fenced.Message;
+                await Task.Delay(FencedRetryInterval, _time, cancellationToken);
             }
             catch (Exception exception) when (IsRetryable(exception, cancellationToken))
             {
@@ -269,11 +282,21 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         var wallTime = _time.GetUtcNow();
         ResourceObject node;
         var isNew = true;
+        var name = managed.Identity.Name;
+        var fence = _options.Fence;
+        if (fence is { Address.IsLost: true } && await _client.FindAsync(KeyOf(managed), cancellationToken) is null)
+        {
+            await fence.EnsureMayTakeAsync(name, null, cancellationToken);
+        }
+
         try
         {
+            await CheckAddressAsync(cancellationToken);
             managed.Pressure = _pressure();
             var identity = await WithFeaturesAsync(managed.Identity, cancellationToken);
-            var document = Bytes(NodeDocument.Create(identity, _options.AgentId, managed.Pressure, wallTime));
+            var created = NodeDocument.Create(identity, _options.AgentId, managed.Pressure, wallTime);
+            fence?.AddClaim(created.Object("metadata", "annotations")!, isPatch: false);
+            var document = Bytes(created);
             node = await _client.CreateAsync(Node.Resource, null, document, WriteQuery.Default, cancellationToken);
         }
         catch (ApiException rejection) when (rejection.IsAlreadyExists)
@@ -281,13 +304,16 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
             isNew = false;
             var known = await _client.GetAsync(KeyOf(managed), cancellationToken);
             await _ownership.EnsureNoLiveOwnerAsync(known.As<Node>(), _options.AgentId, cancellationToken);
+            if (fence is not null) await fence.EnsureMayTakeAsync(name, known.As<Node>(), cancellationToken);
 
             // Use the checked resourceVersion as a precondition: if two agents claim a dead agent's node at once, one
             // gets a conflict and checks again.
             var patch = NodeDocument.OwnershipPatch(managed.Identity, _options.AgentId, known.ResourceVersion);
+            fence?.AddClaim(patch.Object("metadata", "annotations")!, isPatch: true);
             node = await _client.MergePatchAsync(KeyOf(managed), patch, cancellationToken);
         }
 
+        fence?.OnAccepted();
         managed.Uid = node.Uid;
         managed.StatusWrittenAt = now;
         managed.RenewedAt = now;
@@ -310,7 +336,11 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
             // A suspended process misses renewals without seeing any error.
             var missedRenewals = managed.HasFailed || _time.GetUptime() - managed.RenewedAt >= _schedule.GracePeriod;
             await RenewLeaseAsync(managed, cancellationToken);
-            var isCheckDue = missedRenewals || _time.GetUptime() - managed.CheckedAt >= _schedule.GracePeriod;
+
+            // Without its address, this host may be a copy, which must notice the original before it writes a status.
+            var isCheckDue = missedRenewals || _time.GetUptime() - managed.CheckedAt >= _schedule.GracePeriod
+                || _options.Fence is { Address.IsLost: true };
+            await CheckAddressAsync(cancellationToken);
             var isMarked = isCheckDue && await IsMarkedNotReadyAsync(managed, cancellationToken);
             var statusAge = _time.GetUptime() - managed.StatusWrittenAt;
             if (missedRenewals || isMarked || HasPressureChanged(managed)
@@ -331,6 +361,11 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
                 "node {Node} no longer exists; registering it again", managed.Identity.Name);
             await RegisterAsync(managed, cancellationToken);
         }
+        catch (NodeFencedException)
+        {
+            // The agent exits. Until then it must not renew the other agent's Lease.
+            await _tasks.CancelAsync();
+        }
         catch (Exception exception) when (IsRetryable(exception, cancellationToken))
         {
             // Retry in the next round. A Lease survives three missed renewals.
@@ -345,10 +380,31 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
     private async Task<bool> IsMarkedNotReadyAsync(ManagedNode managed, CancellationToken cancellationToken)
     {
         var now = _time.GetUptime();
-        var node = (await _client.GetAsync(KeyOf(managed), cancellationToken)).As<Node>();
+        var stored = await _client.GetAsync(KeyOf(managed), cancellationToken);
+        var node = stored.As<Node>();
+        var isReclaimed = _options.Fence is { } fence && await fence.MustClaimAgainAsync(node, cancellationToken);
+        if (isReclaimed)
+        {
+            var patch = NodeDocument.OwnershipPatch(managed.Identity, _options.AgentId, stored.ResourceVersion);
+            _options.Fence!.AddClaim(patch.Object("metadata", "annotations")!, isPatch: true);
+            await _client.MergePatchAsync(KeyOf(managed), patch, cancellationToken);
+        }
+
         managed.CheckedAt = now;
         _onNodeRead(node);
-        return !node.IsReady && !managed.Pressure.IsShuttingDown;
+        if (managed.Pressure.MovedTo is not null)
+        {
+            return node.Status.Conditions.Find("Ready")?.Reason != Node.AddressLostReason;
+        }
+
+        return (!node.IsReady || isReclaimed) && !managed.Pressure.IsShuttingDown;
+    }
+
+    private async Task CheckAddressAsync(CancellationToken cancellationToken)
+    {
+        var isReported = _options.Fence is { Address.IsLost: true }
+            && await _client.IsEnabledAsync(ClusterFeature.LostAddress, cancellationToken);
+        _movedTo = isReported ? _options.Fence!.Address.Actual : null;
     }
 
     private async Task WriteStatusAsync(ManagedNode managed, bool isTransition, CancellationToken cancellationToken)
@@ -500,4 +556,8 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
 /// <param name="Logger">The agent's logger.</param>
 /// <param name="Random">The source of jitter.</param>
 internal sealed record NodeStatusUpdaterOptions(string AgentId, TimeSpan GracePeriod, TimeSpan StatusInterval,
-    ILogger Logger, Random Random);
+    ILogger Logger, Random Random)
+{
+    /// <summary>Null for simulated nodes, which have no host.</summary>
+    public NodeFence? Fence { get; init; }
+}

@@ -112,7 +112,12 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                 openedAt = _settings.Time.GetTimestamp();
                 foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
                 {
-                    var hello = new AgentHello(nodes, index > 0) { HasPing = true, IsOnlyStream = _shared is not null };
+                    var hello = new AgentHello(nodes, index > 0)
+                    {
+                        HasPing = true,
+                        IsOnlyStream = _shared is not null,
+                        Instance = _settings.Instance,
+                    };
                     await session.SendAsync(new() { Hello = hello }, cancellationToken);
                 }
 

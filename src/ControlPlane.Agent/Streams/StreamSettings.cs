@@ -17,6 +17,9 @@ internal sealed record StreamSettings
     public ApiConnection? Connection =>
         Client is HttpResourceClient { Connection: { Affinity: not null } connection } ? connection : null;
 
+    /// <inheritdoc cref="AgentHello.Instance"/>
+    public string? Instance { get; init; }
+
     /// <summary>The servers to connect to. Updated after each read of the Endpoints object.</summary>
     public required KnownServers Servers { get; init; }
 

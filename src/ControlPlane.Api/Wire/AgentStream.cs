@@ -12,6 +12,12 @@ namespace ControlPlane.Api.Wire;
 public static class AgentStream
 {
     public const string Path = "/controlplane/v1/agent-stream";
+
+    /// <summary>
+    /// A GET with <c>?node=NAME</c> pings that node's streams. The response's <c>instances</c> has the
+    /// <see cref="AgentHello.Instance"/> of each agent that responded, or "" if that is unknown.
+    /// </summary>
+    internal const string LiveAgentsPath = "/controlplane/v1/live-agents";
 }
 
 /// <summary>A control message on the agent stream. Exactly one member is set.</summary>
@@ -77,6 +83,10 @@ public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false
 
     /// <summary>Whether the agent has no stream to the other servers, which reach it through this one.</summary>
     public bool IsOnlyStream { get; init; }
+
+    /// <summary>A random ID of the agent's process. Null before release 0.7.</summary>
+    [JsonInclude]
+    internal string? Instance { get; init; }
 }
 
 /// <summary>The server's settings for agents.</summary>

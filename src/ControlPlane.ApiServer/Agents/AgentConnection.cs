@@ -13,6 +13,9 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
 {
     private const int MessageBytesMax = 1024 * 1024;
 
+    // The ID is relayed to the other servers. A UUID has 36 characters.
+    private const int InstanceLengthMax = 64;
+
     // Enough to acknowledge all heartbeats of the largest simulated agent at once.
     private const int PostCountMax = 64;
 
@@ -32,6 +35,8 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     public long ConnectedAt { get; } = connections.Time.GetTimestamp();
 
     public bool HasPing { get; private set; }
+
+    public string? Instance { get; private set; }
 
     /// <summary>See <see cref="AgentHello.IsOnlyStream"/>.</summary>
     public bool IsOnlyStream { get; private set; }
@@ -183,7 +188,13 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         if (message?.Hello is { } hello)
         {
             RequireOwn(hello.Nodes);
+            if (hello.Instance is { Length: > InstanceLengthMax })
+            {
+                throw new InvalidDataException($"an instance ID has more than {InstanceLengthMax} characters");
+            }
+
             HasPing = hello.HasPing;
+            Instance = hello.Instance;
             IsOnlyStream = hello.IsOnlyStream;
             connections.Register(this, _nodes = [.. (hello.IsMore ? _nodes : []).Union(hello.Nodes)]);
         }

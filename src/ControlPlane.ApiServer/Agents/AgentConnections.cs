@@ -160,6 +160,10 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
         }
     }
 
+    /// <summary>Returns a copy of the list of a node's streams that support pings.</summary>
+    public List<IAgent> PingableOf(string node) =>
+        Read(() => _byNode.GetValueOrDefault(node)?.FindAll(agent => agent.HasPing) ?? []);
+
     public AgentConnection? FindLocal(long id) => Read(() => _local.GetValueOrDefault(id));
 
     /// <summary>Returns the most recent stream of a node's agent, or null if it is not connected.</summary>
@@ -192,8 +196,12 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
     private bool IsMoveOverdue(long stalledAt) =>
         time.GetElapsedTime(stalledAt).TotalSeconds > MoveIntervalsMax * Math.Max(1, Settings.KeepAliveSeconds);
 
-    private RelayMessage Describe(AgentConnection local) =>
-        new(local.Id) { Nodes = _agents[local], AgeSeconds = time.GetElapsedTime(local.ConnectedAt).TotalSeconds };
+    private RelayMessage Describe(AgentConnection local) => new(local.Id)
+    {
+        Nodes = _agents[local],
+        AgeSeconds = time.GetElapsedTime(local.ConnectedAt).TotalSeconds,
+        Instance = local.Instance,
+    };
 
     private void Unmap(IAgent agent, bool isDisconnected)
     {

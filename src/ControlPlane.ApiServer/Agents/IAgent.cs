@@ -11,6 +11,9 @@ internal interface IAgent
     /// <summary>False for the agents of releases without pings.</summary>
     bool HasPing { get; }
 
+    /// <inheritdoc cref="AgentHello.Instance"/>
+    string? Instance { get; }
+
     PingResult PingResult { get; }
 
     /// <summary>Never waits.</summary>

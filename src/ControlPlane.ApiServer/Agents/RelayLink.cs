@@ -73,6 +73,9 @@ internal sealed record RelayMessage(long Agent)
     /// <summary>With <see cref="Nodes"/>, the time since the stream was opened.</summary>
     public double AgeSeconds { get; init; }
 
+    /// <summary>With <see cref="Nodes"/>, see <see cref="AgentHello.Instance"/>.</summary>
+    public string? Instance { get; init; }
+
     /// <summary><see cref="PingResult.Disconnected"/> removes the stream.</summary>
     public PingResult? Result { get; init; }
 

@@ -72,6 +72,7 @@ internal sealed class RelaySubscription(RelayPeer peer, AgentConnections connect
             agent ??= _agents[id] = new(id, link, client, time, unlinked)
             {
                 ConnectedAt = time.GetTimestamp() - (long)(message.AgeSeconds * time.TimestampFrequency),
+                Instance = message.Instance,
             };
             connections.Register(agent, nodes);
         }

@@ -26,6 +26,8 @@ internal sealed class RelayedAgent(
 
     public bool HasPing => true;
 
+    public string? Instance { get; init; }
+
     public PingResult PingResult => StalledAt is null ? _result : PingResult.Unknown;
 
     /// <summary>The timestamp since which the other server has been silent, or null if it confirms pings.</summary>

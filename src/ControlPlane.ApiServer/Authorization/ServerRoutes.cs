@@ -59,7 +59,7 @@ internal static class ServerRoutes
         {
             INodeAuthority.JoinPath => Joining,
             IServerAuthority.JoinPath => JoiningServers,
-            AgentStream.Path or PodSession.Path => Agents,
+            AgentStream.Path or AgentStream.LiveAgentsPath or PodSession.Path => Agents,
             IKeyAdministration.Root + IKeyAdministration.AgentAction => Agents,
             AgentRelay => Servers,
             DashboardLinks => Users,

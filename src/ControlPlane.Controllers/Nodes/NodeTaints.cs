@@ -62,10 +62,12 @@ internal static class NodeTaints
     /// Returns the taint key for a node that is not ready, or null if it is ready or has not reported yet.
     /// </summary>
     public static string? ReadinessTaintOf(ImmutableArray<Condition> conditions) =>
-        conditions.Find("Ready")?.Status switch
+        conditions.Find("Ready") switch
         {
-            "True" or null => null,
-            "Unknown" => Unreachable,
+            null or { Status: "True" or null } => null,
+
+            // No packet reaches the pods of a node without its address, and all nodes can lose theirs at once.
+            { Status: "Unknown" } or { Reason: Node.AddressLostReason } => Unreachable,
             _ => NotReady,
         };
 

@@ -45,6 +45,7 @@ internal static class ProblemDetector
             .. IngressProblems.Of(cluster),
             .. DatabaseServerProblems.Of(cluster),
             .. BackupProblems.Of(cluster),
+            .. DuplicateAgentProblems.Of(cluster),
             .. SpreadProblems.Of(cluster).ExceptBy(KeysOf(ofWorkloads), one => one.About),
             .. AutoscalerProblems.Of(cluster),
         ];

@@ -78,6 +78,7 @@ internal static class WarningReasons
         ],
         [nameof(ProblemDetector)] = ["NodeSilent"],
         [nameof(ScheduleProblems)] = ["SchedulesHeld"],
+        [nameof(DuplicateAgentProblems)] = ["DuplicateAgent"],
         [nameof(ClaimProblems)] =
             ["ClaimLost", "ClaimMisbound", "FailedBinding", "ProvisioningFailed", "VolumeMismatch"],
         [nameof(IngressProblems)] =

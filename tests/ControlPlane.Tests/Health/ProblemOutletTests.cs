@@ -48,6 +48,10 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
             items.Add("ConfigMap", "ns/c", "status: {conditions: [{type: Ready, status: 'False', reason: NoDisk}]}")),
         ["node"] = new(Admin, "no heartbeat", items =>
             items.Add("Node", "n", "status: {conditions: [{type: Ready, status: Unknown, message: no heartbeat}]}")),
+        [nameof(DuplicateAgentProblems)] = new(Admin, "a second one at 10.0.0.4", items => items.Add(
+            "Event", "default/e", $"type: Warning, reason: DuplicateAgent, lastTimestamp: '{Time}', "
+            + "message: a second one at 10.0.0.4, involvedObject: {kind: Node, name: n, uid: '"
+            + items.Add("Node", "n", "status: {conditions: [{type: Ready, status: 'True'}]}").Uid + "'}")),
         [nameof(ServiceProblems)] = new(Team, "app=wbe matches no pod", items =>
             items.Add("Service", "ns/s", "spec: {selector: {app: wbe}}")),
         [nameof(ClaimProblems)] = new(Team, "PersistentVolume v no longer exists", items =>

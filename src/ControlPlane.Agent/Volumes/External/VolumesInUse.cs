@@ -13,6 +13,7 @@ internal sealed class VolumesInUse(StorageApi api)
     private readonly SemaphoreSlim _writing = new(1);
     private ImmutableSortedSet<string> _names = ImmutableSortedSet.Create<string>(StringComparer.Ordinal);
     private volatile bool _isStale;
+    private volatile bool _ownsNode;
 
     public IReadOnlyCollection<string> Names => _names;
 
@@ -23,6 +24,7 @@ internal sealed class VolumesInUse(StorageApi api)
     /// <summary>Detects a list that differs from ours, such as that of a Node that was recreated.</summary>
     public void OnNodeChanged(IEnumerable<string> reported)
     {
+        _ownsNode = true;
         if (!_names.SetEquals(reported)) _isStale = true;
     }
 
@@ -33,6 +35,8 @@ internal sealed class VolumesInUse(StorageApi api)
     /// <summary>Stores the list. Once this returns, the server protects the attachments of its volumes.</summary>
     public async Task ReportAsync(CancellationToken cancellationToken)
     {
+        // The list may be that of another host, of which this one is a copy.
+        if (!_ownsNode) throw new IOException("the node is not registered yet");
         await _writing.WaitAsync(cancellationToken);
         try
         {

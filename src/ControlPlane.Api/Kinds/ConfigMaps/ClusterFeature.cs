@@ -160,6 +160,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Limit each namespace to half of the registry, unless `--registry-namespace-quota` is set",
         check: "A namespace that has more keeps its images, but cannot push");
 
+    internal static ClusterFeature LostAddress { get; } = Add(ProductRelease.V07, "lost-address",
+        "Mark a node as not ready while its host lacks the `--node-ip` that it once held",
+        check: "Its pods are evicted as from an unreachable node. Run `doctor --host` on each host first");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

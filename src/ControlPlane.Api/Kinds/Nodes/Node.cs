@@ -21,6 +21,18 @@ public sealed record Node : IResource<Node>
     /// </summary>
     public const string AgentAnnotation = "controlplane.dev/agent-id";
 
+    /// <summary>The annotation with a random ID of the agent's process, which a copy of its disk lacks.</summary>
+    internal const string InstanceAnnotation = "controlplane.dev/agent-instance";
+
+    /// <summary>The annotation with the agent's <c>--node-ip</c>, if its host holds that address (ADR 247).</summary>
+    internal const string HeldAddressAnnotation = "controlplane.dev/held-address";
+
+    /// <summary>The reason of the warning that a rejected agent repeats while it waits for the node.</summary>
+    internal const string DuplicateAgentReason = "DuplicateAgent";
+
+    /// <summary>The reason of the <c>Ready</c> condition while the node's host lacks its address.</summary>
+    internal const string AddressLostReason = "AddressLost";
+
     /// <summary>The taint by which an operator asserts that a node's host is off.</summary>
     public const string OutOfServiceTaint = "node.kubernetes.io/out-of-service";
 
@@ -38,6 +50,8 @@ public sealed record Node : IResource<Node>
 
     [JsonIgnore]
     public bool IsReady => Status.Conditions.IsTrue("Ready");
+
+    internal string? InternalAddress => Status.Addresses.FirstOrDefault(one => one.Type == "InternalIP")?.Address;
 
     [JsonIgnore]
     public bool IsOutOfService => Spec.Taints.Any(taint => taint.Key == OutOfServiceTaint);

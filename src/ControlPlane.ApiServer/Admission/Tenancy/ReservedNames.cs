@@ -78,6 +78,8 @@ internal static class ReservedNames
         new(WorkflowRun.Resource, Queue.SubmitterAnnotation, ReservedFor.System),
         new(Framework.Resource, "controlplane.dev/mesos-principal", ReservedFor.Creator),
         new(Node.Resource, Node.AgentAnnotation, ReservedFor.Agent),
+        new(Node.Resource, Node.InstanceAnnotation, ReservedFor.Agent),
+        new(Node.Resource, Node.HeldAddressAnnotation, ReservedFor.Agent),
         new(Node.Resource, PodEncryption.KeyAnnotation, ReservedFor.Agent),
         new(Node.Resource, FloatingReport.Annotation, ReservedFor.Agent),
         new(Node.Resource, ExposedStatus.NodeAnnotation, ReservedFor.Agent),

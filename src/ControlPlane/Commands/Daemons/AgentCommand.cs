@@ -115,7 +115,7 @@ internal static class AgentCommand
         log.LogInformation("registering {Nodes} …", Count(agent.NodeNames));
         try
         {
-            await agent.WhenRegistered.WaitAsync(stop);
+            await await Task.WhenAny(agent.WhenRegistered, agent.WhenNodeLost).WaitAsync(stop);
         }
         catch (NodeNameTakenException taken)
         {
@@ -128,13 +128,24 @@ internal static class AgentCommand
             throw;
         }
 
+        await YieldIfLostAsync(agent, options);
         terminal.Out.WriteLine(
             $"Ready: {Count(agent.NodeNames)} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
         var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var registration = stop.Register(cancelled.SetResult);
-        await await Task.WhenAny(cancelled.Task, agent.WhenFailed);
+        await await Task.WhenAny(cancelled.Task, agent.WhenFailed, agent.WhenNodeLost);
+        await YieldIfLostAsync(agent, options);
         await StopAsync(agent, log);
         return ExitCode.Success;
+    }
+
+    private static async Task YieldIfLostAsync(AgentHost agent, AgentOptions options)
+    {
+        if (!agent.WhenNodeLost.IsCompleted) return;
+        await agent.DisposeAsync();
+        await AgentCleanup.RunAsync(
+            options.DataDirectory, options.ContainerdSocket, options.Time, CancellationToken.None);
+        throw new UserException(await agent.WhenNodeLost);
     }
 
     // systemd sends the same signal for a restart of the unit and for a shutdown of the host.
