@@ -19,6 +19,18 @@ public enum MemberRole
     Learner,
 }
 
+/// <summary>A member's position on the address of the member that lists it (ADR 247).</summary>
+public enum MoveState
+{
+    None,
+
+    /// <summary>It has not accepted the new address yet. For the moved member itself, that is not recorded.</summary>
+    Pending,
+
+    /// <summary>It knows the member at another address.</summary>
+    Contested,
+}
+
 /// <param name="Id">The member ID. Never reused.</param>
 /// <param name="Name">The member name, such as <c>s1</c>.</param>
 /// <param name="PeerAddress">The <c>host:port</c> for peer traffic.</param>
@@ -43,6 +55,18 @@ public sealed record MemberStatus(MemberId Id, string Name, string PeerAddress, 
 
     /// <summary>Whether the member has recently reported that it cannot write its log for lack of space.</summary>
     public bool IsDiskFull { get; init; }
+
+    /// <summary>Whether its messages arrive, but its log does not advance or it cannot be dialed.</summary>
+    public bool IsStalled { get; init; }
+
+    /// <summary>Whether it is unreachable, and has last connected with an empty or reverted store.</summary>
+    public bool HasLostData { get; init; }
+
+    /// <summary>Why this member cannot connect to it, or null.</summary>
+    public string? DialError { get; init; }
+
+    /// <summary>What it thinks of this member's address.</summary>
+    public MoveState Move { get; init; }
 
     /// <summary>False if the member was added but has never connected.</summary>
     public bool HasStarted { get; init; } = true;

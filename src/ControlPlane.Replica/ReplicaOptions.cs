@@ -27,9 +27,15 @@ public sealed record ReplicaOptions
     /// Setting it on one member suffices, because the others get their identity from that one. If false, a member
     /// without data waits until a peer identifies it, or until all peers are reachable and empty too. This keeps
     /// members that lost their disks from starting an empty cluster while the one with the data is down. A
-    /// single-member cluster is always bootstrapped.
+    /// single-member cluster is bootstrapped unless it has a <see cref="RecordPath"/> file.
     /// </summary>
     public bool IsNewCluster { get; init; }
+
+    /// <summary>
+    /// The file of the <see cref="MemberRecord"/>, outside <see cref="DataDirectory"/>, or null for none. While it
+    /// exists, only <see cref="IsNewCluster"/> lets an empty member create a cluster.
+    /// </summary>
+    public string? RecordPath { get; init; }
 
     /// <summary>True if a member without data keeps waiting even when all peers are empty too.</summary>
     public bool RequiresExistingCluster { get; init; }

@@ -33,4 +33,10 @@ public static class VersionLevel
     /// From this floor on, Secrets are encrypted on disk if there is a key. A cluster without one skips this level.
     /// </summary>
     public const int Encryption = 3;
+
+    /// <summary>A peer of this level decodes the leader's list of stalled members.</summary>
+    public const int StallReports = 8;
+
+    /// <summary>A peer of this level accepts the announcement of a move (ADR 247).</summary>
+    public const int Moves = 8;
 }

@@ -13,13 +13,21 @@ public sealed record MemberListing(
     int? LostBlobs = null, string? LostImages = null);
 
 /// <summary>A member in a listing, and the response to a membership change.</summary>
+/// <param name="Move">Its position on the responding server's new address, unless it has accepted that.</param>
 public sealed record ListedMember(
     string Name, string Id, string Role, string PeerAddress, string State,
     string? UnreachableSince = null, bool? DiskFull = null, int? MissingBlobs = null, string? BlobProblem = null,
-    long? MatchIndex = null, int? VersionLevel = null)
+    long? MatchIndex = null, int? VersionLevel = null, bool? DataLost = null, string? DialError = null,
+    string? Move = null)
 {
     /// <summary>The values of <see cref="State"/>.</summary>
     public const string Reachable = "reachable", Unreachable = "unreachable", NotStarted = "not started";
+
+    /// <summary>The <see cref="State"/> of a member that sends messages, but whose log does not advance.</summary>
+    public const string Stalled = "stalled";
+
+    /// <summary>The values of <see cref="Move"/>.</summary>
+    public const string MovePending = "pending", MoveContested = "contested";
 
     [JsonIgnore]
     public bool IsLearner => Role == "learner";

@@ -123,12 +123,23 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         DiskFull: member.IsDiskFull ? true : null,
         MissingBlobs: blobs?.Missing.Count,
         BlobProblem: blobs is { Missing.Count: > 0 } ? blobs.Problem : null,
-        member.MatchIndex, member.VersionLevel);
+        member.MatchIndex, member.VersionLevel,
+        DataLost: member.HasLostData ? true : null,
+        member.DialError,
+        Move: member.Move switch
+        {
+            MoveState.Pending => ListedMember.MovePending,
+            MoveState.Contested => ListedMember.MoveContested,
+            _ => null,
+        });
 
     private static string StateOf(MemberStatus member)
     {
         if (!member.HasStarted) return ListedMember.NotStarted;
-        return member.UnreachableSince is null ? ListedMember.Reachable : ListedMember.Unreachable;
+        if (member.UnreachableSince is not null) return ListedMember.Unreachable;
+
+        // A full disk is listed as such.
+        return member is { IsStalled: true, IsDiskFull: false } ? ListedMember.Stalled : ListedMember.Reachable;
     }
 
     private static async Task RespondAsync(HttpContext http, MembershipOutcome outcome)

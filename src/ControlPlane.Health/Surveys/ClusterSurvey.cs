@@ -17,6 +17,14 @@ internal sealed record SurveyedMember(string Name, string State, string PeerAddr
 
     public bool IsReachable => State == "reachable";
 
+    /// <summary>Whether its messages arrive, but its log does not advance.</summary>
+    public bool IsStalled => State == "stalled";
+
+    public bool HasLostData { get; init; }
+
+    /// <summary>Why the responding server cannot connect to it, or null.</summary>
+    public string? DialError { get; init; }
+
     public bool IsLearner { get; init; }
 
     public bool IsDiskFull { get; init; }

@@ -17,6 +17,8 @@ internal static class MemberRules
     [
         SurveyRule.ForDoctorOnly("no-leader", DoctorCheck.Quorum, NoLeader, because: NeedsLeader),
         SurveyRule.ForDoctorOnly("agents-not-checked", DoctorCheck.Network, AgentsNotChecked, because: NeedsLeader),
+        new("server-stalled", DoctorCheck.Quorum, Stalled, IsReachableOrGone),
+        new("server-store", DoctorCheck.Quorum, DataLost, IsReachableOrGone),
         SurveyRule.ForDoctorOnly("server-down", DoctorCheck.Quorum, Down, because: IsPostedAtOnce),
         SurveyRule.ForDoctorOnly("server-disk-full", DoctorCheck.Disks, DiskFull, because: IsPostedAtOnce),
         SurveyRule.ForDoctorOnly("single-server", DoctorCheck.Quorum, SingleServer,
@@ -47,13 +49,40 @@ internal static class MemberRules
 
     private static IEnumerable<Symptom> Down(ClusterSurvey survey) =>
         from member in survey.Members
-        where !member.IsReachable
+        where member is { IsReachable: false, IsStalled: false, HasLostData: false }
         select new Symptom($"server {member.Name}", $"is {member.State}", "start it and open "
             + $"{member.PeerAddress} to the other servers; if it missed a CA rotation, copy "
-            + $"pki/keyring.json and the encryption keys to it; or run: controlplane member remove {member.Name}")
+            + "pki/keyring.json and the encryption keys to it; if it has a new address, run `controlplane setup "
+            + $"--node-ip` there; or run: controlplane member remove {member.Name}")
         {
             Severity = ProblemSeverity.Outage,
         };
+
+    private static IEnumerable<Symptom> Stalled(ClusterSurvey survey) =>
+        from member in survey.Members
+        where member.IsStalled
+        select new Symptom($"server {member.Name}", "responds, but its log does not advance",
+            $"open {member.PeerAddress} to the other servers, and check its disk. On its host, run `controlplane setup "
+            + "--node-ip` for a new address, or `controlplane setup --replace-server` if its disk was reverted")
+        {
+            Key = member.Key,
+            Severity = member.IsLearner ? ProblemSeverity.Error : ProblemSeverity.Outage,
+            Detail = member.DialError is null ? null
+                : $"server {member.Name} responds, but its log does not advance: {member.DialError}",
+        };
+
+    private static IEnumerable<Symptom> DataLost(ClusterSurvey survey) =>
+        from member in survey.Members
+        where member.HasLostData
+        select new Symptom($"server {member.Name}", "has an empty or reverted store",
+            "on its host, run `controlplane setup --replace-server`; without `setup`, remove it and add it again")
+        {
+            Key = member.Key,
+            Severity = ProblemSeverity.Outage,
+        };
+
+    private static bool IsReachableOrGone(ClusterSurvey survey, string key) =>
+        survey.Members.All(member => member.Key != key || member.IsReachable);
 
     private static IEnumerable<Symptom> DiskFull(ClusterSurvey survey) =>
         from member in survey.Members

@@ -67,6 +67,8 @@ internal static class SurveyReader
         {
             IsLearner = row.Text("role") == "learner",
             IsDiskFull = row.Flag("diskFull") == true,
+            HasLostData = row.Flag("dataLost") == true,
+            DialError = row.TextOrNull("dialError"),
             MissingBlobs = row.Number("missingBlobs"),
             BlobProblem = row.TextOrNull("blobProblem"),
         };

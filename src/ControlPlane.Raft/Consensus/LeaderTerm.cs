@@ -176,6 +176,11 @@ internal sealed class LeaderTerm
 
     public void Unreachable(ReplicaId target) => ProgressOf(target)?.OnUnreachable();
 
+    public void ResetProgress(ReplicaId target)
+    {
+        if (_peers.ContainsKey(target)) _peers[target] = new Progress(target, _node.Log.LastIndex, _node.Options);
+    }
+
     /// <summary>
     /// Advances the commit index to the highest index that is durable on a quorum. The leader counts only after its own
     /// fsync.

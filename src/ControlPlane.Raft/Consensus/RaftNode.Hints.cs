@@ -1,5 +1,6 @@
 using ControlPlane.Raft.Elections;
 using ControlPlane.Raft.Messages;
+using ControlPlane.Raft.Replication;
 using ControlPlane.Raft.Steps;
 
 namespace ControlPlane.Raft.Consensus;
@@ -23,6 +24,9 @@ public sealed partial class RaftNode
     /// </summary>
     public bool IsWaitingFor(ReplicaId peer) =>
         LeaderTerm?.IsWaitingFor(peer) ?? (peer == Leader && _electionTimer.IsSuspended);
+
+    /// <summary>Returns true if this member is the leader, and a snapshot for the peer is in flight.</summary>
+    public bool IsSendingSnapshotTo(ReplicaId peer) => LeaderTerm?.ProgressOf(peer)?.State == ProgressState.Snapshot;
 
     private void SetHint(ReplicaId peer, PeerHint hint, Effects effects)
     {

@@ -124,6 +124,12 @@ public sealed partial class RaftNode
     /// </summary>
     public bool IsReady => LeaderTerm is not null && Applied >= LeaderTerm.FirstIndex;
 
+    /// <summary>
+    /// True once a leader has shown that this member acknowledged entries that it lacks, so its disk went back in time.
+    /// It may also have forgotten votes, and ignores all further input.
+    /// </summary>
+    public bool HasLostEntries { get; private set; }
+
     internal RaftOptions Options { get; }
 
     internal RaftLog Log { get; }
@@ -149,6 +155,7 @@ public sealed partial class RaftNode
     /// <summary>Processes one input and appends the resulting work to <paramref name="effects"/>.</summary>
     public void Step(Input input, Effects effects)
     {
+        if (HasLostEntries) return;
         switch (input)
         {
             case Input.Tick:
@@ -186,6 +193,9 @@ public sealed partial class RaftNode
                 break;
             case Input.Unreachable(var peer):
                 LeaderTerm?.Unreachable(peer);
+                break;
+            case Input.ResetProgress(var peer):
+                LeaderTerm?.ResetProgress(peer);
                 break;
             case Input.Transfer(var target):
                 LeaderTerm?.Transfer(target, effects);
@@ -314,6 +324,10 @@ public sealed partial class RaftNode
             case Append append:
                 AcceptLeader(append);
                 Receive(append, effects);
+                break;
+            // The leader caps the commit index at what this member has acknowledged in this term.
+            case Heartbeat heartbeat when heartbeat.Commit > Log.LastIndex:
+                HasLostEntries = true;
                 break;
             case Heartbeat heartbeat:
                 AcceptLeader(heartbeat);

@@ -49,6 +49,9 @@ public abstract record Input
     /// <summary>Reports that recent messages to <paramref name="Peer"/> were lost.</summary>
     public sealed record Unreachable(ReplicaId Peer) : Input;
 
+    /// <summary>Makes a leader forget what a peer has acknowledged, because a copy of it may respond next.</summary>
+    public sealed record ResetProgress(ReplicaId Peer) : Input;
+
     /// <summary>
     /// Transfers leadership to the voter <paramref name="Target"/> once its log is up to date. Aborts after an election
     /// timeout, and rejects proposals meanwhile. A request for another target replaces the pending one. A request for

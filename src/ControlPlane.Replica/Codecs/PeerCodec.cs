@@ -71,6 +71,20 @@ internal static class PeerCodec
                 WriteHeader(ref writer, 43, message, 1);
                 writer.Write(full.Problem);
                 break;
+            case PeerMessage.Stalled stalled:
+                WriteHeader(ref writer, 44, message, 1);
+                Pack.WriteList(ref writer, stalled.Members, WriteId);
+                break;
+            default:
+                WriteComparison(ref writer, message);
+                break;
+        }
+    }
+
+    private static void WriteComparison(ref MessagePackWriter writer, PeerMessage message)
+    {
+        switch (message)
+        {
             case PeerMessage.HashRequest request:
                 WriteHeader(ref writer, 40, message, 1);
                 writer.Write(request.Index.Value);
@@ -91,6 +105,8 @@ internal static class PeerCodec
     }
 
     private static void WriteSequence(ref MessagePackWriter writer, ulong sequence) => writer.Write(sequence);
+
+    private static void WriteId(ref MessagePackWriter writer, ReplicaId id) => writer.Write(id.Value);
 
     private static void WriteConsensus(ref MessagePackWriter writer, Message message)
     {
@@ -192,6 +208,10 @@ internal static class PeerCodec
             case 43:
                 Pack.ExpectFields(tag, count, 3);
                 return new PeerMessage.DiskFull(from, to, Pack.ReadString(ref reader));
+            case 44:
+                Pack.ExpectFields(tag, count, 3);
+                return new PeerMessage.Stalled(from, to,
+                    Pack.ReadList(ref reader, static (ref MessagePackReader r) => new ReplicaId(r.ReadUInt64())));
             case 40:
                 Pack.ExpectFields(tag, count, 3);
                 return new PeerMessage.HashRequest(from, to, ReadIndex(ref reader));

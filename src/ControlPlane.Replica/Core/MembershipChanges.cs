@@ -28,6 +28,7 @@ internal sealed class MembershipChanges : IFollowerStatus
     private readonly RaftNode _node;
     private readonly ReplicaCoreOptions _options;
     private readonly PeerContacts _contacts;
+    private readonly StalledMembers _stalled;
     private readonly IReplicaIO _io;
     private readonly ulong _incarnation;
     private readonly bool _tracksDiskIds;
@@ -50,6 +51,7 @@ internal sealed class MembershipChanges : IFollowerStatus
         _incarnation = incarnation;
         _tracksDiskIds = own is not null;
         _contacts = new PeerContacts(node.Self, own);
+        _stalled = new StalledMembers(node, options, _contacts, io);
         Committed = node.MarkAt(node.Applied).Configuration;
     }
 
@@ -64,7 +66,8 @@ internal sealed class MembershipChanges : IFollowerStatus
 
     public static bool Owns(ulong context) => (context & ContextBit) != 0;
 
-    public bool IsReachable(ReplicaId member) => _contacts.SilentTicks(member, _nowTick) <= _options.ElectionTicks;
+    public bool IsReachable(ReplicaId member) =>
+        _contacts.SilentTicks(member, _nowTick) <= _options.ElectionTicks && !_stalled.Contains(member);
 
     public bool HasCaughtUp(ReplicaId member)
     {
@@ -76,7 +79,11 @@ internal sealed class MembershipChanges : IFollowerStatus
 
     public HashSet<ReplicaId> FullDisks => _contacts.FullDisks;
 
-    public void RecordContact(ReplicaId peer) => _contacts.RecordContact(peer, _nowTick);
+    public void RecordContact(PeerMessage message)
+    {
+        _contacts.RecordContact(message.From, _nowTick);
+        if (message is PeerMessage.Stalled report) _stalled.Receive(report, _nowTick);
+    }
 
     public void RecordPeerInfo(ReplicaId peer, PeerInfo peerInfo) => _contacts.RecordPeerInfo(peer, peerInfo);
 
@@ -131,6 +138,7 @@ internal sealed class MembershipChanges : IFollowerStatus
     {
         _nowTick++;
         _mayStart = true;
+        _stalled.Tick(_nowTick);
         _commits.Enqueue(_node.Commit);
         if (_commits.Count > _options.ElectionTicks) _commits.Dequeue();
         foreach (var late in _waiting.Where(change => change.DeadlineTick <= _nowTick).ToList()) GiveUp(late);
@@ -417,6 +425,7 @@ internal sealed class MembershipChanges : IFollowerStatus
     {
         SilentTicks = _contacts.SilentTicks(member.Id, _nowTick),
         IsAwaited = _node.IsWaitingFor(member.Id),
+        IsStalled = _stalled.Contains(member.Id),
         IsDiskFull = FullDisks.Contains(member.Id),
         HasStarted = !_tracksDiskIds || member.DiskId != 0,
         VersionLevel = _contacts.PeerInfos.GetValueOrDefault(member.Id)?.Level,

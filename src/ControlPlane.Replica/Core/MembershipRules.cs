@@ -74,6 +74,9 @@ internal static class MembershipRules
         return floor > present.VersionFloor ? next with { VersionFloor = floor } : next;
     }
 
+    public static Configuration WithAddresses(Configuration present, Func<Member, string> addressOf) =>
+        Replace(present, member => member with { PeerAddress = addressOf(member) });
+
     public static Member? Find(Configuration configuration, ReplicaId id) =>
         configuration.Members.FirstOrDefault(member => member.Id == id);
 
@@ -234,7 +237,8 @@ internal static class MembershipRules
 internal interface IFollowerStatus
 {
     /// <summary>
-    /// Returns true if the member sent a message within the last election timeout. Always true for the leader itself.
+    /// Returns true if the member sent a message within the last election timeout, and its log advances. Always true
+    /// for the leader itself.
     /// </summary>
     bool IsReachable(ReplicaId member);
 

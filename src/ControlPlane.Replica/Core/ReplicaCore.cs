@@ -34,6 +34,7 @@ internal sealed class ReplicaCore
     private readonly SnapshotPolicy _snapshots;
     private readonly LeaderTasks _leaderTasks;
     private readonly MembershipChanges _membership;
+    private readonly AddressMoves _moves;
     private readonly Effects _effects = new();
     private readonly List<(PendingProposal Proposal, ProposalOutcome Outcome)> _outcomes = [];
     private readonly Queue<PendingProposal> _toSubmit = new();
@@ -76,6 +77,7 @@ internal sealed class ReplicaCore
         _leases = new LeaseExpirer(options);
         _leases.Restart(state.View);
         _membership = new MembershipChanges(node, options, own, incarnation, io);
+        _moves = new AddressMoves(node, options);
         _comparison = new StateHashChecker(
             options, node.Self, () => [.. node.Configuration.Members.Select(member => member.Id)], node.Applied,
             io.Send);
@@ -110,6 +112,7 @@ internal sealed class ReplicaCore
         FlushProposals();
         RequestReadIndex();
         _membership.Advance(_effects);
+        _moves.UpdateRoutes();
         if (!_effects.IsEmpty) ExecuteEffects();
         SaveSnapshotIfDue();
         _reads.Complete(_node.Applied, _state.View);
@@ -134,6 +137,7 @@ internal sealed class ReplicaCore
 
     private void Handle(ReplicaInput input)
     {
+        if (_moves.Intercept(input, _effects)) return;
         switch (input)
         {
             case ReplicaInput.Tick:
@@ -203,7 +207,7 @@ internal sealed class ReplicaCore
         _nowTick++;
         _membership.Tick();
         foreach (var member in _node.Configuration.Members) UpdateHint(member.Id);
-        _node.Step(Input.Tick.One, _effects);
+        if (!_moves.IsHeld) _node.Step(Input.Tick.One, _effects);
         while (_proposals.RemoveExpired(_nowTick) is { } expired) _outcomes.Add((expired, TimeoutOutcome(expired)));
         _reads.Expire(_nowTick);
         _reads.Retry(askedAtTick => _nowTick - askedAtTick >= _options.ResendTicks);
@@ -256,7 +260,7 @@ internal sealed class ReplicaCore
 
     private void Receive(PeerMessage message)
     {
-        _membership.RecordContact(message.From);
+        _membership.RecordContact(message);
         switch (message)
         {
             case PeerMessage.Consensus(var consensus):

@@ -88,6 +88,12 @@ internal sealed record ReplicaCoreOptions
     /// <summary>Polled whenever a snapshot could start. Returns true to start one early.</summary>
     public Func<bool> TakeSnapshotRequest { get; init; } = () => false;
 
+    /// <summary>The moves of this member and its peers, or null if the host has no use for them.</summary>
+    public AddressBook? Addresses { get; init; }
+
+    /// <summary>The time after which a peer that sends messages but makes no progress counts as stalled.</summary>
+    public int StallTicks => 10 * ElectionTicks;
+
     /// <summary>Converts a member's settings, with durations in ticks.</summary>
     public static ReplicaCoreOptions Of(ReplicaOptions options) => new()
     {

@@ -18,7 +18,16 @@ internal abstract record ReplicaInput
         public static readonly Tick One = new();
     }
 
-    public sealed record FromPeer(PeerMessage Message) : ReplicaInput;
+    public sealed record FromPeer(PeerMessage Message) : ReplicaInput
+    {
+        /// <summary>The address in the sender's handshake, or null if the transport has none.</summary>
+        public string? Address { get; init; }
+    }
+
+    /// <param name="Complete">Called once, on the replica loop, with null if the member is stopping.</param>
+    public sealed record MoveAnnounced(MoveAnnouncement Move, Action<MoveResponse?> Complete) : ReplicaInput;
+
+    public sealed record MoveResponded(MoveResponse Response) : ReplicaInput;
 
     /// <param name="Command">The encoded command.</param>
     /// <param name="Complete">Called once, on the replica loop. Must not block.</param>

@@ -41,6 +41,12 @@ internal static class IncarnationFile
         return next;
     }
 
+    /// <summary>Makes the next start skip all counts that a copy of this directory may have used.</summary>
+    public static void Forget(IStorageDirectory directory)
+    {
+        if (directory.Exists(FileName)) directory.Delete(FileName);
+    }
+
     private static ulong? Read(IStorageDirectory directory)
     {
         if (!directory.Exists(FileName)) return null;

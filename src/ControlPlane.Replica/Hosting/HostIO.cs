@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using ControlPlane.Raft;
 using ControlPlane.Raft.Consensus;
 using ControlPlane.Raft.Membership;
@@ -34,6 +35,13 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
     private readonly ArchiveThread _archive;
     private readonly Action<ReplicaInput> _post;
     private readonly Action<ReplicaInput> _tryPost;
+    private readonly MembershipFiles _files;
+    private readonly int _stallTicks;
+    private List<Member> _peers = [];
+
+    // What the links and the files were last updated for.
+    private ImmutableDictionary<ReplicaId, string>? _routes;
+    private KnownMoves? _moves;
     private volatile IReadOnlyList<MemberStatus> _members = [];
     private IReadOnlyDictionary<ReplicaId, string> _addresses = new Dictionary<ReplicaId, string>();
     private CancellationTokenSource _leading;
@@ -47,8 +55,11 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
     public HostIO(
         ReplicaOptions options, RaftNode node, PeerConnector connector, PeerAllowList allowList, MemberDisk disk,
         DiskThread diskThread,
-        Action<ReplicaInput> post, Action<ReplicaInput> tryPost, Action<string> expel, StoreView view)
+        Action<ReplicaInput> post, Action<ReplicaInput> tryPost, Action<string> expel, StoreView view,
+        MembershipFiles files)
     {
+        _files = files;
+        _stallTicks = ReplicaCoreOptions.Of(options).StallTicks;
         _options = options;
         _node = node;
         _connector = connector;
@@ -177,32 +188,20 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
         Leadership.Publish(leadership);
     }
 
-    public void Publish(IReadOnlyList<MemberStatus> members) => _members = [.. members.Select(WithUnreachableSince)];
+    public void Publish(IReadOnlyList<MemberStatus> members) => _members = [.. members.Select(WithTransportState)];
 
     public void OnConfigurationChanged(Configuration newest, Configuration committed)
     {
         _allowList.Update(newest, committed);
         // Keep sending to a member until its removal is committed, and start sending to a new member immediately.
-        var others = newest.Members.Concat(committed.Members).DistinctBy(member => member.Id)
-            .Where(member => member.Id != _node.Self).ToList();
-        _addresses = others.ToDictionary(member => member.Id, member => member.PeerAddress);
-        foreach (var (peer, link) in _links.ToList())
-        {
-            if (_addresses.GetValueOrDefault(peer) == link.Address) continue;
-            _links.Remove(peer);
-            InBackground(async () => await link.DisposeAsync());
-        }
-
-        foreach (var member in others.Where(member => !_links.ContainsKey(member.Id)))
-        {
-            _links.Add(member.Id, NewLink(member.Id, member.PeerAddress));
-        }
-
+        _peers = [.. newest.Members.Concat(committed.Members).DistinctBy(member => member.Id)
+            .Where(member => member.Id != _node.Self)];
+        UpdateLinks();
         if (committed.Removed.Contains(_node.Self))
         {
             _expel(
-                $"this member, {_options.Name}, was removed from the cluster; to bring this host back, empty its " +
-                "data directory and add it as a new member");
+                $"this member, {_options.Name}, was removed from the cluster; to bring this host back, run " +
+                "`controlplane setup --replace-server`, or empty its data directory and add it as a new member");
         }
     }
 
@@ -215,7 +214,13 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
     public void Tick()
     {
         _archive.Poll();
-        foreach (var link in _links.Values) link.Tick(_node.Self);
+        var book = _files.Book;
+        if (book.Routes != _routes || !ReferenceEquals(book.Moves, _moves)) UpdateLinks();
+        foreach (var (peer, link) in _links)
+        {
+            var isHeard = _members.Any(member => member.Id.Value == peer.Value && member.UnreachableSince is null);
+            link.Tick(_node.Self, isHeard, mayPing: !book.IsHeld);
+        }
     }
 
     public async ValueTask DisposeAsync()
@@ -229,11 +234,58 @@ internal sealed class HostIO : IReplicaIO, IAsyncDisposable
         _stopping.Dispose();
     }
 
-    private MemberStatus WithUnreachableSince(MemberStatus member) =>
-        member.SilentTicks <= _options.ElectionTicks ? member : member with
+    private void UpdateLinks()
+    {
+        var book = _files.Book;
+        _routes = book.Routes;
+        _moves = book.Moves;
+        _addresses = _peers.ToDictionary(member => member.Id, book.AddressOf);
+        foreach (var (peer, link) in _links.ToList())
         {
-            UnreachableSince = _options.TimeProvider.GetUtcNow() - (member.SilentTicks * _options.Tick),
+            if (_addresses.GetValueOrDefault(peer) == link.Address) continue;
+            _links.Remove(peer);
+            InBackground(async () => await link.DisposeAsync());
+        }
+
+        foreach (var (peer, address) in _addresses.Where(one => !_links.ContainsKey(one.Key)))
+        {
+            _links.Add(peer, NewLink(peer, address));
+        }
+
+        _files.Peers = [.. _peers.Select(member => new PeerAddress(member.Name, _addresses[member.Id]))];
+        InBackground(() => DedicatedThread.RunAsync("raft-members", _files.TrySave));
+    }
+
+    private MemberStatus WithTransportState(MemberStatus member)
+    {
+        var id = new ReplicaId(member.Id.Value);
+        var link = _links.GetValueOrDefault(id);
+        var isSilent = member.SilentTicks > _options.ElectionTicks;
+        var move = MoveStateOf(id, link);
+        if (!isSilent && link?.Failure is null && move == MoveState.None) return member;
+        return member with
+        {
+            UnreachableSince =
+                isSilent ? _options.TimeProvider.GetUtcNow() - (member.SilentTicks * _options.Tick) : null,
+            IsStalled = !isSilent && (member.IsStalled || link?.OneWayTicks >= _stallTicks),
+            HasLostData = isSilent && _allowList.HasLostData(id),
+            DialError = link?.Failure is OperationCanceledException ? "no response" : link?.Failure?.Message,
+            Move = move,
         };
+    }
+
+    private MoveState MoveStateOf(ReplicaId member, PeerLink? link)
+    {
+        if (_files.Book.Progress is { Announcement.IsRecorded: false } progress)
+        {
+            if (member == _node.Self) return MoveState.Pending;
+            if (!progress.Unconfirmed.TryGetValue(member, out var verdict)) return MoveState.None;
+            return verdict == MoveVerdict.Contested ? MoveState.Contested : MoveState.Pending;
+        }
+
+        var isRefused = link?.Failure is RejectedException { Rejection: ConnectionRejection.Moved };
+        return isRefused ? MoveState.Contested : MoveState.None;
+    }
 
     // A member with an outdated configuration must respond to a leader or candidate that it does not know yet, or it
     // would never catch up. Use the address from that peer's handshake.

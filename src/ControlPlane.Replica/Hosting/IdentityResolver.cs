@@ -34,7 +34,11 @@ internal static class IdentityResolver
         var diskId = (ulong)Random.Shared.NextInt64(1, long.MaxValue);
         ClusterIdentity created;
         var others = options.InitialCluster.Where(member => member.Name != options.Name).ToList();
-        if (options.InitialCluster.Count > 0 && (options.IsNewCluster || others.Count == 0))
+        if (!options.IsNewCluster && options.RecordPath is { } path && MemberRecord.Read(path) is { } record)
+        {
+            created = await RejoinAsync(options, record, others, diskId, cancellationToken);
+        }
+        else if (options.InitialCluster.Count > 0 && (options.IsNewCluster || others.Count == 0))
         {
             created = ClusterIdentity.Of(options.Name, options.InitialCluster);
         }
@@ -53,6 +57,36 @@ internal static class IdentityResolver
         InitialConfigurationFile.Write(directory, created.Initial);
         created.Claim(storage, directory.Path);
         return created;
+    }
+
+    /// <summary>Asks for the identity of a host that has been a member. Never creates a cluster.</summary>
+    /// <param name="founders">The other members of the initial cluster.</param>
+    private static async Task<ClusterIdentity> RejoinAsync(
+        ReplicaOptions options, MemberRecord record, List<PeerAddress> founders, ulong diskId,
+        CancellationToken cancellationToken)
+    {
+        var existing = options with { RequiresExistingCluster = true };
+        List<PeerAddress> peers =
+            [.. founders.Concat(options.Join).Concat(record.Peers).DistinctBy(peer => peer.Address)];
+        if (founders.Count > 0) return await WaitForClusterAsync(existing, peers, diskId, cancellationToken);
+        var loss = $"{options.DataDirectory} is empty, but this host has been the member {options.Name}";
+        var anew = $"To create a new, empty cluster instead, delete {options.RecordPath}";
+        if (peers.Count == 0)
+        {
+            throw new UnusableDataDirectoryException($"{loss}. Mount its disk, or restore a backup, on a host from "
+                + $"`setup` with `controlplane setup --replace-server --restore BACKUP --identity KEY`. {anew}");
+        }
+
+        try
+        {
+            return await QueryAsync(existing, peers, diskId, null, cancellationToken);
+        }
+        catch (UnusableDataDirectoryException failure) when (failure.InnerException is not RejectedException
+            { IsFinal: true })
+        {
+            throw new UnusableDataDirectoryException(
+                $"{loss}, and {failure.Message}. {ReplacementAdvice.For(options.Name)}", failure);
+        }
     }
 
     private static ClusterIdentity Reopen(

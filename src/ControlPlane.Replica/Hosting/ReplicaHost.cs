@@ -40,6 +40,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     private readonly DiskThread _disk;
     private readonly Reencryption _reencryption;
     private readonly PeerListener? _listener;
+    private readonly MoveAnnouncer _announcer;
     private readonly PeerAllowList _allowList;
     private readonly MemberOperations _operations;
     private readonly TaskCompletionSource<string> _expelled = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -79,14 +80,15 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         CheckVersionFloor(node.Configuration, options);
         _reencryption = new Reencryption(options, storage, disk.Encryption);
         var own = new PeerInfo(identity.Self.Name, identity.Self.DiskId, options.Level);
-        _allowList = new PeerAllowList(identity.Self, node.Configuration, new PeerDiskIds(directory));
+        var files = new MembershipFiles(options, identity.Self, directory);
+        _allowList = new(identity.Self, node.Configuration, new PeerDiskIds(directory)) { Addresses = files.Book };
         var connector = new PeerConnector(
             identity.Self, own, options.PeerAdvertise ?? options.PeerListen ?? "", options.Tls, _allowList);
         _operations = new MemberOperations(TryPostAsync, this, identity.Self.ClusterId);
         _disk = new DiskThread(disk, number => Post(new ReplicaInput.Durable(number)), Fail, SetDiskFull);
         _io = new HostIO(
             options, node, connector, _allowList, disk, _disk, Post, input => TryWrite(input), Expel,
-            recovered.State.View);
+            recovered.State.View, files);
         // The Unix time in seconds exceeds any member's number of starts.
         var incarnation = IncarnationFile.Increment(
             directory, identity.IsNew ? 0 : (ulong)options.TimeProvider.GetUtcNow().ToUnixTimeSeconds());
@@ -94,13 +96,16 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         {
             TakeSnapshotRequest = _reencryption.TakeSnapshotRequest,
             AllowedLevel = () => AllowedLevel(),
+            Addresses = files.Book,
         };
         _core = new ReplicaCore(core, node, recovered.State, incarnation, _io, own);
         if (options.PeerListen is not null || node.Configuration.Members.Any(member => member.Id != self))
         {
-            _listener = new PeerListener(
-                connector, ListenAddress(node), options.TimeProvider, options.Logger, ServePeerAsync);
+            var receiver = new PeerReceiver(self, _io, _allowList, files, TryPostAsync);
+            _listener = new(connector, ListenAddress(node), options.TimeProvider, options.Logger, receiver.ServeAsync);
         }
+
+        _announcer = new(connector, files.Book, options, one => Post(new ReplicaInput.MoveResponded(one)), Expel);
 
         // A new disk may belong to a wiped member. Contact the peers first, so that any that know its old disk ID
         // reject it before it can vote.
@@ -263,6 +268,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         StopLoop();
         await _ticking;
         await _loop;
+        await _announcer.DisposeAsync();
         if (_listener is not null) await _listener.DisposeAsync();
         await _io.DisposeAsync();
         _disk.Dispose();
@@ -441,6 +447,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
                 {
                     _core.RunIteration(batch);
                     if (hasTick) _io.Tick();
+                    if (_core.Node.HasLostEntries) ExpelForLostEntries();
                 }
 
                 batch.Clear();
@@ -470,6 +477,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
             }
 
             if (input is ReplicaInput.CaptureImage image) image.Complete(null);
+            if (input is ReplicaInput.MoveAnnounced move) move.Complete(null);
         }
     }
 
@@ -487,48 +495,19 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
         }
     }
 
-    private async Task ServePeerAsync(Stream stream, Hello hello, CancellationToken cancellationToken)
+    // The new disk ID outlasts a restart, and makes peers of every release reject this member.
+    private void ExpelForLostEntries()
     {
-        _io.RecordPeerAddress(hello.From, hello.Address);
-        // Posting fails if this member is stopping or was expelled. There is then no need to read further.
-        if (!await TryPostAsync(new ReplicaInput.PeerConnected(hello.From, hello.Caller), cancellationToken)) return;
-        if (hello.Kind == ConnectionKind.Snapshot)
-        {
-            var received = await SnapshotTransfer.ReceiveAsync(
-                stream, _io.Disk, _io.PartialSnapshots, cancellationToken);
-            if (!await TryPostAsync(new ReplicaInput.SnapshotReceived(received), cancellationToken)) return;
-            await SnapshotTransfer.ConfirmAsync(stream, cancellationToken);
-            return;
-        }
-
-        await using var interrupt = cancellationToken.Register(() => PeerStream.ShutDown(stream));
-        await DedicatedThread.RunAsync("raft-receive", () => Receive(new FrameReader(stream), hello));
-    }
-
-    private void Receive(FrameReader frames, Hello hello)
-    {
-        while (frames.Read() is { } payload)
-        {
-            var message = PeerCodec.Decode(payload);
-            if (message.From != hello.From || message.To != _core.Node.Self
-                || message is PeerMessage.Consensus { Message: Raft.Messages.InstallSnapshot })
-            {
-                throw new InvalidDataException(
-                    $"peer {hello.From} sent a message that does not belong on this connection");
-            }
-
-            // Disconnect a member that was removed while connected. It learns of the removal when it reconnects.
-            if (_allowList.Committed.Removed.Contains(hello.From)) return;
-            if (!TryPost(new ReplicaInput.FromPeer(message))) return;
-        }
+        _storage.ReplaceDiskId((ulong)Random.Shared.NextInt64(1, long.MaxValue));
+        Expel($"the data of member {_options.Name} is gone: it lacks entries that it has acknowledged, so its disk was "
+            + $"reverted or replaced by a copy. {ReplacementAdvice.For(_options.Name)}");
     }
 
     /// <summary>Enqueues an input that must not be dropped. Blocks if the queue is full.</summary>
-    private void Post(ReplicaInput input) => TryPost(input);
-
-    /// <returns>False if the member is stopping, so that the input is no longer needed.</returns>
-    private bool TryPost(ReplicaInput input) => TryWrite(input)
-        || TryPostAsync(input, CancellationToken.None).AsTask().GetAwaiter().GetResult();
+    private void Post(ReplicaInput input)
+    {
+        if (!TryWrite(input)) TryPostAsync(input, CancellationToken.None).AsTask().GetAwaiter().GetResult();
+    }
 
     private async ValueTask<bool> TryPostAsync(ReplicaInput input, CancellationToken cancellationToken)
     {

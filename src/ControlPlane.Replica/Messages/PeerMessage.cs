@@ -58,6 +58,10 @@ internal abstract record PeerMessage(ReplicaId From, ReplicaId To)
     /// </summary>
     public sealed record DiskFull(ReplicaId From, ReplicaId To, string Problem) : PeerMessage(From, To);
 
+    /// <summary>The leader's list of members whose log does not advance. Repeated while it is not empty.</summary>
+    public sealed record Stalled(ReplicaId From, ReplicaId To, IReadOnlyList<ReplicaId> Members)
+        : PeerMessage(From, To);
+
     /// <summary>Requests the hash of the receiver's state after this entry.</summary>
     public sealed record HashRequest(ReplicaId From, ReplicaId To, LogIndex Index) : PeerMessage(From, To);
 

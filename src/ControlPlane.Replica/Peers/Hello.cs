@@ -12,6 +12,9 @@ internal enum ConnectionKind
 
     /// <summary>A newly added server without data requests its identity. See <see cref="JoinResponse"/>.</summary>
     Join = 2,
+
+    /// <summary>A member announces its new address to whoever listens. See <see cref="MoveAnnouncement"/>.</summary>
+    Move = 3,
 }
 
 /// <summary>The handshake request, sent as the first frame on a peer connection.</summary>

@@ -59,4 +59,7 @@ internal enum ConnectionRejection
 
     /// <summary>The receiver has no data either, and is waiting for its cluster.</summary>
     Empty = 6,
+
+    /// <summary>The member has moved to another address than the caller's.</summary>
+    Moved = 7,
 }

@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using ControlPlane.Raft;
 using ControlPlane.Raft.Membership;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Disks;
 using ControlPlane.Wal.Members;
 
@@ -11,10 +13,16 @@ namespace ControlPlane.Replica.Peers;
 /// </summary>
 internal sealed class PeerAllowList(MemberIdentity self, Configuration newest, PeerDiskIds diskIds)
 {
+    private readonly ConcurrentDictionary<ReplicaId, bool> _dataLost = [];
     private volatile Configuration _committed = newest;
     private volatile Configuration _newest = newest;
 
     public Configuration Committed => _committed;
+
+    public AddressBook Addresses { get; init; } = new(KnownMoves.None);
+
+    /// <summary>Returns whether the member's last handshake had another disk ID.</summary>
+    public bool HasLostData(ReplicaId member) => _dataLost.GetValueOrDefault(member);
 
     /// <param name="newest">
     /// The latest configuration in the log. A member that just started does not yet know whether it is committed.
@@ -73,11 +81,13 @@ internal sealed class PeerAllowList(MemberIdentity self, Configuration newest, P
     private static ulong DiskIn(Configuration group, ReplicaId id) =>
         group.Members.FirstOrDefault(member => member.Id == id)?.DiskId ?? 0;
 
-    private static HelloResponse DataLost(string name) => new(ConnectionRejection.DataLost,
-        $"the data of member {name} is gone: it connected with a different disk ID, so its votes and "
-        + "acknowledged entries are lost. " +
-        $"Remove it and add it again: `controlplane member remove {name}`, then `controlplane member add {name} " +
-        "--peer-address HOST:PORT`");
+    private HelloResponse CheckDisk(ReplicaId member, string name, bool isKnown)
+    {
+        _dataLost[member] = !isKnown;
+        return isKnown ? HelloResponse.Accepted : new(ConnectionRejection.DataLost,
+            $"the data of member {name} is gone: it connected with a different disk ID, so its votes and "
+            + $"acknowledged entries are lost. {ReplacementAdvice.For(name)}");
+    }
 
     private HelloResponse AuthorizeJoin(Hello hello, Configuration group)
     {
@@ -90,7 +100,7 @@ internal sealed class PeerAllowList(MemberIdentity self, Configuration newest, P
 
         var known = DiskInLog(member.Id);
         if (known == 0) known = diskIds.DiskOf(member.Id);
-        return known != 0 && known != hello.Caller.DiskId ? DataLost(hello.Caller.Name) : HelloResponse.Accepted;
+        return CheckDisk(member.Id, hello.Caller.Name, isKnown: known == 0 || known == hello.Caller.DiskId);
     }
 
     private HelloResponse AuthorizeMember(Hello hello, Configuration group)
@@ -103,7 +113,7 @@ internal sealed class PeerAllowList(MemberIdentity self, Configuration newest, P
                 "the same?");
         }
 
-        if (hello.To.Value != self.MemberId)
+        if (hello.Kind != ConnectionKind.Move && hello.To.Value != self.MemberId)
         {
             return new HelloResponse(
                 ConnectionRejection.Other, $"this is member {self.MemberId}, not {hello.To}; is the address right?");
@@ -113,12 +123,19 @@ internal sealed class PeerAllowList(MemberIdentity self, Configuration newest, P
         {
             return new HelloResponse(ConnectionRejection.Removed,
                 $"member {hello.Caller.Name} ({hello.From}) was removed from the cluster; to bring this host back, " +
-                "empty its data directory and add it as a new member");
+                "run `controlplane setup --replace-server`, or empty its data directory and add it as a new member");
+        }
+
+        if (hello.Kind != ConnectionKind.Move && !Addresses.Admits(hello.From, hello.Address))
+        {
+            return new HelloResponse(ConnectionRejection.Moved,
+                $"member {hello.Caller.Name} has moved to {Addresses.Routes.GetValueOrDefault(hello.From)}; if that " +
+                "host is only a copy, stop it, and run `controlplane setup --node-ip` with this host's address");
         }
 
         if (hello.Caller.DiskId == 0) return HelloResponse.Accepted;
         var known = DiskInLog(hello.From);
         var isKnown = known != 0 ? known == hello.Caller.DiskId : diskIds.TryRegister(hello.From, hello.Caller.DiskId);
-        return isKnown ? HelloResponse.Accepted : DataLost(hello.Caller.Name);
+        return CheckDisk(hello.From, hello.Caller.Name, isKnown);
     }
 }

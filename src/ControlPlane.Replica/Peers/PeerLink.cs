@@ -47,6 +47,7 @@ internal sealed class PeerLink : IAsyncDisposable
 
     // Null while disconnected.
     private volatile Socket? _socket;
+    private volatile Exception? _failure;
     private volatile bool _hasExited;
     private bool _wasEverConnected;
     private int _idleTicks;
@@ -73,6 +74,12 @@ internal sealed class PeerLink : IAsyncDisposable
 
     public string Address { get; }
 
+    /// <summary>Why the last attempt to connect failed. Null while connected.</summary>
+    public Exception? Failure => _failure;
+
+    /// <summary>The number of ticks for which the peer was heard while this link was down.</summary>
+    public long OneWayTicks { get; private set; }
+
     /// <summary>What the kernel knows about the peer (ADR 196). Only for the caller of <see cref="Tick"/>.</summary>
     public PeerHint Hint
     {
@@ -95,10 +102,13 @@ internal sealed class PeerLink : IAsyncDisposable
     public Task FirstAttempt => _firstAttempt.Task;
 
     /// <summary>Updates <see cref="Hint"/>, and pings the peer if the link is idle.</summary>
-    public void Tick(ReplicaId self)
+    /// <param name="isHeard">Whether the peer's own messages arrive.</param>
+    /// <param name="mayPing">False while this member must not appear to be alive.</param>
+    public void Tick(ReplicaId self, bool isHeard, bool mayPing)
     {
+        OneWayTicks = isHeard && _socket is null ? OneWayTicks + 1 : 0;
         _acknowledgments.Tick(_socket is { } socket ? TcpInfo.Read(socket) : null);
-        if (++_idleTicks >= PingTicks) Send(new PeerMessage.Ping(self, _peer));
+        if (mayPing && ++_idleTicks >= PingTicks) Send(new PeerMessage.Ping(self, _peer));
     }
 
     public async ValueTask DisposeAsync()
@@ -126,6 +136,7 @@ internal sealed class PeerLink : IAsyncDisposable
 
                 backOff = BackOffBase;
                 lastProblem = "";
+                _failure = null;
                 _wasEverConnected = true;
                 _hasExited = false;
                 _socket = PeerStream.SocketOf(stream);
@@ -163,6 +174,7 @@ internal sealed class PeerLink : IAsyncDisposable
     // A peer that was never connected may have a wrong address instead.
     private void RecordFailure(Exception problem)
     {
+        _failure = problem;
         var hadExited = _hasExited;
         _hasExited = _wasEverConnected
             && problem.InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };

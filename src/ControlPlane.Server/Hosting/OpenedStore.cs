@@ -67,6 +67,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
                 DataDirectory = Path.Combine(settings.DataDirectory, "store"),
                 InitialCluster = settings.Find(ServerFlags.InitialCluster) ?? (join is null
                     ? [new PeerAddress(settings.Name, peerListen ?? "127.0.0.1:0")] : []),
+                RecordPath = Path.Combine(settings.DataDirectory, MemberRecord.FileName),
                 IsNewCluster = settings.IsNewCluster,
                 RequiresExistingCluster = settings.Find(ServerFlags.InitialClusterState) == "existing",
                 Join = join ?? [],

@@ -80,6 +80,18 @@ public sealed class MemberStorage : IDisposable
         Identity = identity;
     }
 
+    /// <summary>Gives the directory another disk ID, so that every peer rejects it. Durable on return.</summary>
+    public void ReplaceDiskId(ulong diskId)
+    {
+        var identity = Identity! with { DiskId = diskId };
+        IdentityFile.Write(_directory, identity);
+        Identity = identity;
+    }
+
+    /// <summary>Reads a directory's identity without opening its log. Null if it has none.</summary>
+    /// <exception cref="DamagedException">The file is corrupt.</exception>
+    public static MemberIdentity? ReadIdentity(IStorageDirectory directory) => IdentityFile.Read(directory);
+
     public void Dispose() => Log.Dispose();
 
     /// <summary>

@@ -2,6 +2,7 @@ using System.Text;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
+using ControlPlane.Replica.Offline;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
@@ -89,6 +90,28 @@ internal sealed class HostGroup : IAsyncDisposable
     {
         _members[index] = _members[index] with { Address = $"127.0.0.1:{Scratch.FreePorts(1)[0]}" };
         return _members[index].Address;
+    }
+
+    /// <summary>Gives a stopped member another address, as <c>setup</c> does.</summary>
+    /// <param name="address">Null for a new one.</param>
+    public string RequestMove(int index, string? address = null, params string[] seeds)
+    {
+        _members[index] = _members[index] with { Address = address ?? Move(index) };
+        StoppedMember.RequestMove(
+            DataDirectory(index), _members[index].Address, seeds, isRecorded: false, TimeProvider.System.GetUtcNow());
+        return _members[index].Address;
+    }
+
+    /// <summary>Copies a stopped member's data, and returns the copy's directory.</summary>
+    public string Copy(int index)
+    {
+        var copy = Directory.CreateDirectory($"{DataDirectory(index)}-copy").FullName;
+        foreach (var file in Directory.GetFiles(DataDirectory(index)))
+        {
+            File.Copy(file, Path.Combine(copy, Path.GetFileName(file)));
+        }
+
+        return copy;
     }
 
     /// <summary>Deletes a stopped member's data.</summary>
