@@ -58,6 +58,12 @@ internal sealed class HostService
         .. host.PublicAddress is { } outside ? (string[])["--node-external-ip", outside] : [],
     ]);
 
+    /// <summary>Stops the <c>server</c> or the <c>agent</c>, if it has a unit. An agent's pods keep running.</summary>
+    public static Task StopAsync(string role) => ControlAsync("stop", role);
+
+    /// <summary>Starts it with the unit that it has, if any, unless it runs.</summary>
+    public static Task ResumeAsync(string role) => ControlAsync("start", role);
+
     /// <summary>Installs, enables and starts the service. One that is running and up to date is left alone.</summary>
     public async Task StartAsync(Terminal terminal)
     {
@@ -75,5 +81,11 @@ internal sealed class HostService
         await Systemctl.RunAsync("enable", name);
         if (IsOutdated) terminal.Out.WriteLine($"Restarting the {_role} …");
         await Systemctl.RunAsync(_started == Wanted ? "start" : "restart", name);
+    }
+
+    private static async Task ControlAsync(string verb, string role)
+    {
+        var path = InstallCommand.UnitPathOf(role);
+        if (File.Exists(path)) await Systemctl.RunAsync(verb, Path.GetFileName(path));
     }
 }

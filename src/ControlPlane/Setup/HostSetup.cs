@@ -12,6 +12,7 @@ using ControlPlane.Commands.Installation;
 using ControlPlane.Doctor;
 using ControlPlane.Hosting;
 using ControlPlane.Platform;
+using ControlPlane.Replica.Offline;
 using ControlPlane.Server.Security;
 
 namespace ControlPlane.Setup;
@@ -27,8 +28,9 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
 
     public async Task RunAsync(CancellationToken stop)
     {
+        var token = await request.ReadTokenAsync(SetupState.Find(), terminal, stop);
+        if (request.IsNewHost) request = await HostCopy.SetAsideAsync(request, token, terminal, stop);
         var saved = SetupState.Find();
-        var token = await request.ReadTokenAsync(saved, terminal, stop);
         _host = await request.ResolveAsync(saved, token, terminal, stop);
         if (_host.PublicAddress is { } outside)
         {
@@ -38,6 +40,14 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
 
         _checks = new Preflight(_host, request.IgnoresChecks, terminal);
         await _checks.CheckHostAsync(stop);
+
+        // Before the state is saved, so that a copy of a host keeps the address that shows it to be one.
+        if (saved is { IsRegistered: true, IsRestoring: false })
+        {
+            if (!saved.IsServer) await MoveNodeAsync(saved, stop);
+            else if (!await RepairServerAsync(saved, token, stop)) return;
+        }
+
         _host = await new RestoreSteps(_host, terminal).RestoreAsync(request.Restore, stop);
 
         // Before any credential, so that a later run never takes a joining host for the first of a cluster.
@@ -46,29 +56,88 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         else await SetUpNodeHostAsync(token, stop);
     }
 
+    private async Task MoveNodeAsync(SetupState saved, CancellationToken stop)
+    {
+        if (request.Address is null || OpenNodeCredentials() is not { } credentials) return;
+        using var cluster = new Cluster(credentials.Config, null, terminal);
+        try
+        {
+            await NodeMove.PermitAsync(_host, cluster, stop);
+        }
+        catch (Exception failure) when (failure is IOException or ApiException && saved.Address != _host.Address)
+        {
+            throw new UserException($"nothing was changed, because the cluster is unavailable: {failure.Message}. "
+                + "If the servers have new addresses too, move them first, and add --join with the URL of one");
+        }
+    }
+
+    /// <summary>Replaces or moves an existing server, as the flags ask.</summary>
+    /// <returns>False if the run ends here, because the moved server has no quorum yet.</returns>
+    private async Task<bool> RepairServerAsync(SetupState saved, JoinToken? token, CancellationToken stop)
+    {
+        if (request.Restore is { } restore)
+        {
+            if (!request.ReplacesServer) return true;
+            var keys = _host.HasCredentials ? await ObtainKeysAsync(token, stop) : null;
+            var steps = new ServerReplacement(saved, _host, request, keys, terminal);
+            _host = await steps.PrepareRestoreAsync(restore, stop);
+            return true;
+        }
+
+        var admin = await ObtainKeysAsync(token, stop);
+        var replacement = new ServerReplacement(saved, _host, request, admin, terminal);
+        if (request.ReplacesServer) _host = await replacement.RejoinAsync(stop);
+        else if (saved.HasBeenMember && StoppedMember.ReadIds(SetupState.StoreDirectory) is null)
+        {
+            _host = await replacement.RequireAddedAsync(stop);
+        }
+        else if (request.Address is not null || _host.MovedFrom is not null)
+        {
+            var move = new ServerMove(saved, _host, request, admin, terminal);
+            _host = await move.RunAsync(_binary, stop);
+            if (move.Awaited.Count == 0) return true;
+            await LeaveWaitingAsync(move.Awaited);
+            return false;
+        }
+
+        return true;
+    }
+
+    // The server and the agent then finish by themselves.
+    private async Task LeaveWaitingAsync(List<string> awaited)
+    {
+        var agent = HostService.OfAgent(_host, _binary);
+        if (agent.IsUpgrade) _host = _host with { IngressOutdatedSince = TimeProvider.System.GetUtcNow() };
+        _host = (_host with { Agent = _host.Agent?.AsUnknown() }).Save();
+        await agent.StartAsync(terminal);
+        _host = (_host with { Agent = agent.Wanted }).Save();
+        terminal.Out.WriteLine($"The server runs at {_host.Address}, and waits for {string.Join(", ", awaited)}. "
+            + "Start each or, if it has a new address too, run there:");
+        terminal.Out.WriteLine($"  controlplane setup --node-ip ADDRESS --join https://{_host.ApiUrl.Authority}");
+    }
+
     private async Task SetUpServerHostAsync(JoinToken? token, CancellationToken stop)
     {
         var admin = await ObtainKeysAsync(token, stop);
 
         // Silent, because this server is expected to be down while it starts.
-        var silent = new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null);
-        using var local = new Cluster(admin with { Servers = [_host.ApiUrl] }, null, silent);
+        using var local = new Cluster(admin with { Servers = [_host.ApiUrl] }, null, KnownServerViews.Silent);
         using var cluster = new Cluster(admin with { Servers = [.. _host.JoinUrls, _host.ApiUrl] }, null, terminal);
         var membership = new ServerMembership(_host, cluster, terminal, request.Timeout);
         var isJoining = _host is { Join: not null, Peers: null };
         if (isJoining)
         {
             await _checks.CheckPodRulesAsync(cluster, stop);
-            _host = (_host with { Peers = await membership.AddAsync(stop) }).Save();
+            _host = (_host with { Peers = await membership.AddAsync(hasNode: false, stop) }).Save();
         }
 
-        if (_host.MovedFrom is { } former) await MoveServerAsync(admin, former, silent, stop);
         await StartServerAsync(local, stop);
+        SetupState.RecordMembership();
         await new RestoreSteps(_host, terminal).DeleteLostNodesAsync(local, stop);
 
         // The server that this one joined through may be gone.
         var promotion = isJoining ? membership : new ServerMembership(_host, local, terminal, request.Timeout);
-        if (_host.Join is not null) await promotion.PromoteAsync(stop);
+        if (_host.Peers is not null) await promotion.PromoteAsync(stop);
         var network = new NetworkSteps(_host, local, terminal);
         await network.SetEncryptionAsync(request.Encryption, stop);
         if (!isJoining) await _checks.CheckPodRulesAsync(local, stop);
@@ -81,7 +150,10 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         }
 
         await network.PublishAsync(request.PublicName, stop);
-        if (OpenNodeCredentials() is null) await JoinNodeAsync(local.Connection.Config, stop);
+
+        // The backup may have another CA than the one that issued the node's certificate.
+        var isRestored = request is { ReplacesServer: true, Restore: not null };
+        if (isRestored || OpenNodeCredentials() is null) await JoinNodeAsync(local.Connection.Config, stop);
         var agent = HostService.OfAgent(_host, _binary);
         if (agent.IsUpgrade) _host = (_host with { IngressOutdatedSince = TimeProvider.System.GetUtcNow() }).Save();
         await StartAgentAsync(agent, local, stop);
@@ -124,7 +196,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
     /// <returns>An administrator's configuration, with a certificate that this host has issued.</returns>
     private async Task<ClientConfig> ObtainKeysAsync(JoinToken? token, CancellationToken stop)
     {
-        if (_host is { HasCredentials: false, Join: { } join })
+        if (!_host.HasCredentials && (request.Join ?? _host.Join) is { } join)
         {
             var bootstrap = await token!.DiscoverAsync(join, stop);
             await ClusterKeys.FetchAsync(SetupState.ServerDirectory, _host.Name, bootstrap, stop);
@@ -142,32 +214,6 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         return KubeConfig.Load(SetupState.AdminKubeConfigPath).Resolve();
     }
 
-    private async Task MoveServerAsync(ClientConfig admin, string former, Terminal silent, CancellationToken stop)
-    {
-        var formerUrl = SetupState.ApiUrlOf(former);
-        var server = HostService.OfServer(_host, _binary);
-        if (HostChecks.IsOwn(former))
-        {
-            using var running = new Cluster(admin with { Servers = [formerUrl] }, null, silent);
-            await new UpgradeSteps(running, terminal)
-                .PrepareRestartAsync(_host.Name, server.IsUpgrade, request.IgnoresChecks, stop);
-        }
-
-        // An only server must run before it can record its address.
-        AdminKubeConfig.ReplaceServer(SetupState.AdminKubeConfigPath, formerUrl, _host.ApiUrl);
-        _host = (_host with { Server = _host.Server?.AsUnknown() }).Save();
-        await server.StartAsync(terminal);
-        using var moved = new Cluster(admin with { Servers = [_host.ApiUrl] }, null, silent);
-        var others = await new ServerMembership(_host, moved, terminal, request.Timeout).ListOthersAsync(stop);
-        using var cluster = new Cluster(admin with { Servers = [.. others, _host.ApiUrl] }, null, silent);
-        await new ServerMembership(_host, cluster, terminal, request.Timeout).UpdateAddressAsync(stop);
-        _host = (_host with { Server = server.Wanted, MovedFrom = null }).Save();
-        terminal.Out.WriteLine($"Moved the server from {former} to {_host.Address}");
-        if (others.Count > 0) return;
-        terminal.Out.WriteLine($"On each other node, run: controlplane setup --join https://{_host.ApiUrl.Authority}");
-        terminal.Out.WriteLine($"In kubeconfigs without a public name, replace {former} with {_host.Address}");
-    }
-
     private async Task StartServerAsync(Cluster local, CancellationToken stop)
     {
         var server = HostService.OfServer(_host, _binary);
@@ -180,7 +226,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
 
         await server.StartAsync(terminal);
         _host = (_host with { Server = server.Wanted }).Save();
-        var hint = _host.Join is null ? ""
+        var hint = _host.Peers is null ? ""
             : $"The other servers must reach TCP port {SetupState.PeerPort} of {_host.Address}. ";
         await WaitAsync("the server", $"{hint}See `{server.LogCommand}`", async () =>
         {

@@ -20,21 +20,24 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
     private static readonly TimeSpan PartnerWait = TimeSpan.FromSeconds(15);
 
     /// <summary>Adds the server as a learner, once it is known to reach the others.</summary>
+    /// <param name="hasNode">Whether the Node of its name is its own, as when only its server is replaced.</param>
     /// <returns>The value of its <c>--join</c>.</returns>
-    public Task<string> AddAsync(CancellationToken stop) =>
-        Retries.WhileAsync(() => TryAddAsync(stop), MemberApi.MayBeTemporary, RetryInterval, timeout, stop);
+    public Task<string> AddAsync(bool hasNode, CancellationToken stop) =>
+        Retries.WhileAsync(() => TryAddAsync(hasNode, stop), MemberApi.MayBeTemporary, RetryInterval, timeout, stop);
 
-    /// <summary>Returns the API addresses of the other members. A server lists them even without a quorum.</summary>
-    public async Task<List<Uri>> ListOthersAsync(CancellationToken stop)
+    /// <summary>Removes this host's stopped server. Its image blobs stay, for the server that replaces it.</summary>
+    public async Task RemoveAsync(ListedMember own, CancellationToken stop)
     {
-        var listing = await Retries.WhileAsync(() => MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop),
+        // After a timeout, the member may already be gone.
+        var path = $"members/{own.Id}{MemberApi.QueryOf(isForced: true)}";
+        await Retries.WhileAsync(
+            () => MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Delete, path, null, stop).OrNullIfNotFound(),
             IsTemporary, RetryInterval, timeout, stop);
-        var others = listing.Members.Where(member => member.Name != host.Name);
-        return [.. others.Select(member => SetupState.ApiUrlOf(new Uri($"tcp://{member.PeerAddress}").Host))];
+        terminal.Out.WriteLine($"Removed the member {own.Id} of {own.Name}");
     }
 
-    /// <summary>Records the server's new peer address, through any server that has a quorum.</summary>
-    public async Task UpdateAddressAsync(CancellationToken stop)
+    /// <summary>Records a stopped server's new peer address, through any other that has a quorum.</summary>
+    public async Task UpdateAddressAsync(string memberId, CancellationToken stop)
     {
         try
         {
@@ -42,12 +45,12 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
         }
         catch (Exception failure) when (IsTemporary(failure))
         {
-            throw new UserException($"the cluster has not recorded the new address: {failure.Message}. Start a "
-                + "majority of the servers at their old addresses, and run this command again");
+            throw new UserException($"the cluster has not recorded the new address: {failure.Message}. Servers of "
+                + "an earlier release need a quorum for that; upgrade them, and run this command again");
         }
 
         Task<ListedMember> TryAsync() => MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Put,
-            $"members/{host.Name}", new MemberRequest(PeerAddress: host.PeerAddress), stop);
+            $"members/{memberId}", new MemberRequest(PeerAddress: host.PeerAddress), stop);
     }
 
     /// <summary>Promotes the server once it has caught up, unless it has to wait for a third.</summary>
@@ -94,7 +97,7 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
 
     private static bool IsTemporary(Exception error) => error is IOException || MemberApi.MayBeTemporary(error);
 
-    private async Task<string> TryAddAsync(CancellationToken stop)
+    private async Task<string> TryAddAsync(bool hasNode, CancellationToken stop)
     {
         var listing = await MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop);
         var own = listing.Members.FirstOrDefault(one => one.Name == host.Name || one.PeerAddress == host.PeerAddress);
@@ -107,7 +110,7 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
                 + $"controlplane member remove {own.Name}");
         }
 
-        if (await cluster.Client.FindAsync<Node>(null, host.Name, stop) is not null)
+        if (!hasNode && await cluster.Client.FindAsync<Node>(null, host.Name, stop) is not null)
         {
             throw new UserException($"the cluster already has the node {host.Name}. Choose another --name or, if "
                 + $"this host replaces it, run on a server: controlplane delete node {host.Name}");

@@ -42,6 +42,15 @@ internal static class SetupCommand
         {
             Description = "Continue although a check of the host or its firewall fails, or a restart costs the quorum.",
         };
+        var replaceServer = new Option<bool>("--replace-server")
+        {
+            Description = "Give this host a new server, if its store is empty, reverted or corrupt. Keeps the volumes. "
+                + "Needs the other servers' quorum, or else --restore.",
+        };
+        var newHost = new Option<bool>("--new-host")
+        {
+            Description = "Make this copy of a host a new one, with another name and a token. Sets its data aside.",
+        };
         var timeout = new DurationOption("--timeout", "How long to wait for each step.", "2m");
         var command = new CommandWithExamples("setup", "Make this host part of a cluster: check it, and install and "
             + "start an agent, and on a server also the server and the ingress. Run it again to finish after a "
@@ -49,7 +58,7 @@ internal static class SetupCommand
             """
             controlplane setup                                                   # the first host
             controlplane setup --join https://10.0.0.1:6443 --token-file token   # each further one
-            """) { join, tokenFile, name, address, ignoreChecks, timeout };
+            """) { join, tokenFile, name, address, replaceServer, newHost, ignoreChecks, timeout };
         var network = new NetworkOptions(command);
         var readRestore = RestoreRequest.AddTo(command);
         command.SetAction(async (parsed, stop) =>
@@ -58,7 +67,12 @@ internal static class SetupCommand
                 CheckJoin(parsed.GetValue(join)), parsed.GetValue(tokenFile), CheckName(parsed.GetValue(name)),
                 parsed.GetValue(address) is { } text ? AgentFlags.Address.Parse(text).ToString() : null,
                 parsed.GetValue(ignoreChecks), timeout.Get(parsed));
-            request = network.Apply(request, parsed) with { Restore = readRestore(parsed) };
+            request = network.Apply(request, parsed) with
+            {
+                Restore = readRestore(parsed),
+                ReplacesServer = parsed.GetValue(replaceServer),
+                IsNewHost = parsed.GetValue(newHost),
+            };
             using var exclusive = Lock();
             await new HostSetup(request, terminal).RunAsync(stop);
             return ExitCode.Success;

@@ -1,6 +1,7 @@
 using System.Net;
 using ControlPlane.Agent;
 using ControlPlane.Cli;
+using ControlPlane.Client.Configuration;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Doctor;
 using ControlPlane.Hosting;
@@ -19,6 +20,13 @@ internal sealed record SetupRequest(
     private const string StartOver = "To start over, run `controlplane uninstall --delete-data`";
 
     public RestoreRequest? Restore { get; init; }
+
+    public bool ReplacesServer { get; init; }
+
+    public bool IsNewHost { get; init; }
+
+    /// <summary>The URLs of <see cref="Join"/>.</summary>
+    public IReadOnlyList<Uri> JoinUrls => Join is null ? [] : ClientConfig.ForToken(Join, "").Servers;
 
     public string? PublicAddress { get; init; }
 
@@ -60,12 +68,19 @@ internal sealed record SetupRequest(
     public async Task<SetupState> ResolveAsync(
         SetupState? saved, JoinToken? token, Terminal terminal, CancellationToken stop)
     {
+        if (ReplacesServer && saved is not { IsServer: true, IsRegistered: true })
+        {
+            throw new InputException("--replace-server: this host has no server from `setup`; omit the flag");
+        }
+
         if (saved is null) RequireUnusedHost();
         var choice = new AddressChoice(HostAddresses.All(), terminal);
-        if (saved is { HasCredentials: true }) return WithPublicFlags(Continue(saved, token, choice));
+        var regainsKeys = ReplacesServer && (Restore is not null || (token is not null && Join is not null));
+        if (saved is { HasCredentials: true } || regainsKeys) return WithPublicFlags(Continue(saved!, token, choice));
         if (saved is { IsServer: true, IsRegistered: true, IsRestoring: false })
         {
-            throw new UserException($"{SetupState.ServerDirectory} has lost its keys. Restore them. {StartOver}");
+            throw new UserException($"{SetupState.ServerDirectory} has lost its keys. Restore them, or add "
+                + $"--replace-server, --join URL and --token-file FILE with a server token. {StartOver}");
         }
 
         var join = Join ?? saved?.Join;
@@ -150,7 +165,8 @@ internal sealed record SetupRequest(
 
     private SetupState Continue(SetupState saved, JoinToken? token, AddressChoice choice)
     {
-        if (saved.IsServer && Join is not null && Join != saved.Join)
+        // With these flags, it only helps to find the others.
+        if (saved.IsServer && Join is not null && Join != saved.Join && Address is null && !ReplacesServer)
         {
             var origin = saved.Join is null ? "has created its own cluster" : $"has joined through {saved.Join}";
             throw new UserException($"--join {Join}: this host {origin}. Omit the flag: a server finds the others of "
@@ -169,7 +185,7 @@ internal sealed record SetupRequest(
         }
 
         // A node may switch to another server, since the one that it joined through can be removed.
-        var wanted = saved with { Name = Name ?? saved.Name, Join = Join ?? saved.Join };
+        var wanted = saved with { Name = Name ?? saved.Name, Join = saved.IsServer ? saved.Join : Join ?? saved.Join };
         if (Address is null || Address == saved.Address) return wanted;
         return wanted with
         {

@@ -139,5 +139,6 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
             + "To let them close, add --ignore-checks", [.. closed.Select(finding => finding.Problem)]);
     }
 
-    private static bool IsLiveVoter(ListedMember member) => !member.IsLearner && member.State == ListedMember.Reachable;
+    internal static bool IsLiveVoter(ListedMember member) =>
+        member is { IsLearner: false, State: ListedMember.Reachable, DiskFull: not true };
 }

@@ -46,7 +46,7 @@ public sealed class ClusterStepTests : IAsyncLifetime
         var failure = $$"""{"kind":"Status","reason":"{{cause}}","code":{{removalCode}},"message":"scripted"}""";
         Serve(Members, $$"""{"members":[{{own}},{{other}}]}""");
         Serve($"{Members}/1", removalCode == 200 ? own : failure, removalCode);
-        var leaving = ClusterDeparture.LeaveAsync(Host, Admin, _terminal, default);
+        var leaving = ClusterDeparture.LeaveAsync(Host, "1", Admin, _terminal, default);
         if (reason is null)
         {
             using var departure = await leaving;
@@ -59,6 +59,25 @@ public sealed class ClusterStepTests : IAsyncLifetime
         }
 
         Assert.Equal(otherRole == "learner" ? [] : ["DELETE"], _writes);
+    }
+
+    [Theory]
+    [InlineData("3", "10.0.0.1:7000")]
+    [InlineData("1", "10.0.0.9:7000")]
+    public async Task A_host_leaves_alone_its_successor_and_a_copy_to_which_its_member_has_moved(string id, string at)
+    {
+        Serve(Members, $$"""
+            {"members":[{"name":"a","id":"{{id}}","role":"leader","peerAddress":"{{at}}","state":"reachable"},
+            {"name":"b","id":"2","role":"follower","peerAddress":"10.0.0.2:7000","state":"reachable"}]}
+            """);
+        Serve($"{Members}/{id}", "{}");
+        Serve("/api/v1/nodes/a", """
+            {"metadata":{"name":"a","uid":"u","resourceVersion":"1"},
+            "status":{"addresses":[{"type":"InternalIP","address":"10.0.0.9"}]}}
+            """);
+        using var departure = await ClusterDeparture.LeaveAsync(Host, "1", Admin, _terminal, default);
+        await departure!.DeleteNodeAsync(default);
+        Assert.Empty(_writes);
     }
 
     [Theory]

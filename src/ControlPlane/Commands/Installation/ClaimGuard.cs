@@ -33,6 +33,16 @@ internal static class ClaimGuard
         var handles = new DirectoryInfo(Path.Combine(agent, "volumes")).EnumerateDirectories()
             .Select(directory => directory.Name).ToHashSet();
         if (handles.Count == 0) return;
+
+        // The cluster's claims may then be those of the original, or its servers be at other addresses.
+        if (agent == SetupState.AgentDirectory && SetupState.Find() is { HoldsAddress: false } host)
+        {
+            if (isForced) return;
+            throw new UserException("nothing was deleted, because this host has volumes but lacks its address "
+                + host.Address, "If it was renumbered, first run: controlplane setup --node-ip ADDRESS",
+                $"If it is a copy, add {Flag}, which deletes only the files on this host");
+        }
+
         var server = paths.Find(path => Directory.Exists(Path.Combine(path, "pki")));
         List<(string Claim, string? Use)> claims;
         try
@@ -133,7 +143,7 @@ internal static class ClaimGuard
     }
 
     // The server in the kubeconfig may be stopped or retired.
-    private static IEnumerable<Uri> CachedServersOf(string agent)
+    internal static IEnumerable<Uri> CachedServersOf(string agent)
     {
         var path = Path.Combine(agent, "servers.json");
         return !File.Exists(path) ? []

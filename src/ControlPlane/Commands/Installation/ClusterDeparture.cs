@@ -1,6 +1,5 @@
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Client;
@@ -16,7 +15,7 @@ namespace ControlPlane.Commands.Installation;
 /// prints the commands, because <c>uninstall</c> must also work without a cluster.
 /// </summary>
 /// <param name="others">An administrator's connection to the other servers, or null if there is none.</param>
-internal sealed class ClusterDeparture(string name, Cluster? others, Terminal terminal) : IDisposable
+internal sealed class ClusterDeparture(OwnNode node, Cluster? others, Terminal terminal) : IDisposable
 {
     // Longer than an election, which follows if this host was the leader until it stopped.
     private static readonly TimeSpan RemovalTimeout = TimeSpan.FromSeconds(15);
@@ -28,15 +27,25 @@ internal sealed class ClusterDeparture(string name, Cluster? others, Terminal te
     public static async Task<ClusterDeparture?> BeginAsync(SetupState host, Terminal terminal, CancellationToken stop)
     {
         if (!host.HasCredentials && !host.IsRegistered) return null;
-        if (!host.IsServer) return new(host.Name, null, terminal);
+        if (!host.HoldsAddress)
+        {
+            terminal.Out.WriteLine($"{host.Name} stays in the cluster, because this host lacks its address "
+                + $"{host.Address} and may be a copy. If the original is gone too, see docs/operations/recovery.md");
+            return null;
+        }
+
+        if (!host.IsServer) return new(OwnNode.Of(host), null, terminal);
         if (!host.IsRegistered && !File.Exists(SetupState.AdminKubeConfigPath)) return null;
-        return await LeaveAsync(host, () => KubeConfig.Load(SetupState.AdminKubeConfigPath).Resolve(), terminal, stop);
+        var memberId = SetupState.MemberIds?.Member.ToString();
+        return await LeaveAsync(
+            host, memberId, () => KubeConfig.Load(SetupState.AdminKubeConfigPath).Resolve(), terminal, stop);
     }
 
     /// <summary>The part of <see cref="BeginAsync"/> for a server.</summary>
+    /// <param name="memberId">If null, the member at this host's address is its own.</param>
     /// <param name="loadAdmin">Returns an administrator's configuration.</param>
     internal static async Task<ClusterDeparture?> LeaveAsync(
-        SetupState host, Func<ClientConfig> loadAdmin, Terminal terminal, CancellationToken stop)
+        SetupState host, string? memberId, Func<ClientConfig> loadAdmin, Terminal terminal, CancellationToken stop)
     {
         var hasReachedCluster = false;
         try
@@ -44,7 +53,8 @@ internal sealed class ClusterDeparture(string name, Cluster? others, Terminal te
             var admin = loadAdmin();
             using var cluster = new Cluster(admin, null, terminal);
             var members = (await MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop)).Members;
-            var own = members.FirstOrDefault(member => member.PeerAddress == host.PeerAddress);
+            var own = members.FirstOrDefault(member => member.PeerAddress == host.PeerAddress
+                && (memberId is null || member.Id == memberId || member.State == ListedMember.NotStarted));
             if (own is null && !host.IsRegistered) return null;
             if (members.All(member => member == own)) return null;
             hasReachedCluster = true;
@@ -57,7 +67,7 @@ internal sealed class ClusterDeparture(string name, Cluster? others, Terminal te
             var config = admin with { Servers = [.. published.Union(host.JoinUrls).Where(url => url != host.ApiUrl)] };
             if (config.Servers.IsEmpty) throw new IOException("no other server has published its address");
             if (own is not null) await RemoveAsync(config, own, terminal, stop);
-            return new(host.Name, new Cluster(config, null, terminal), terminal);
+            return new(OwnNode.Of(host), new Cluster(config, null, terminal), terminal);
         }
         catch (Exception failure) when (failure is IOException or ApiException or KubeConfigException)
         {
@@ -69,7 +79,7 @@ internal sealed class ClusterDeparture(string name, Cluster? others, Terminal te
 
             terminal.Error.WriteLine($"warning: cannot leave the cluster: {failure.Message}");
             terminal.Out.WriteLine($"If the cluster stays, run on a server: controlplane member remove {host.Name}");
-            return new(host.Name, null, terminal);
+            return new(OwnNode.Of(host), null, terminal);
         }
     }
 
@@ -80,8 +90,15 @@ internal sealed class ClusterDeparture(string name, Cluster? others, Terminal te
         {
             if (others is not null)
             {
-                await others.Client.DeleteIfExistsAsync(new ResourceKey(Node.Resource, null, name), stop);
-                terminal.Out.WriteLine($"Deleted the node {name}");
+                var stored = await others.Client.FindAsync<Node>(null, node.Name, stop);
+                if (stored is not null && !node.Matches(stored))
+                {
+                    terminal.Out.WriteLine($"Kept the node {node.Name}, which is the host at {stored.InternalAddress}");
+                    return;
+                }
+
+                if (stored is not null) await others.Client.DeleteIfExistsAsync(stored, stop);
+                terminal.Out.WriteLine($"Deleted the node {node.Name}");
                 return;
             }
         }
@@ -90,7 +107,7 @@ internal sealed class ClusterDeparture(string name, Cluster? others, Terminal te
             terminal.Error.WriteLine($"warning: cannot delete the node: {failure.Message}");
         }
 
-        terminal.Out.WriteLine($"If the cluster stays, run on a server: controlplane delete node {name}");
+        terminal.Out.WriteLine($"If the cluster stays, run on a server: controlplane delete node {node.Name}");
     }
 
     public void Dispose() => others?.Dispose();

@@ -1,6 +1,7 @@
 using ControlPlane.Agent;
 using ControlPlane.Hosting;
 using ControlPlane.Platform;
+using ControlPlane.Replica;
 
 namespace ControlPlane.Commands.Installation;
 
@@ -13,13 +14,14 @@ internal sealed class InstalledData(string path) : IDisposable
     [
         "pods", "volumes", "images", "pinned", "network-cache", "pod-range", "name-ports", "relays-ports",
         "mount-points.json", "api-port", "servers.json", "usage-history", "kubelet", "kubelet-dir", "kubeconfig",
-        "volume-records", "mounts", "device-resources", "history", "results", "disk-probe", "lock", "agent-id",
+        "volume-records", "mounts", "device-resources", "history", "results", "disk-probe", "held-address",
+        "lock", "agent-id",
     ];
 
     private static readonly string[] ServerEntries =
     [
         "agent", "simulated-agent", "store", "registry", "plugins", "kubeconfig", "join-token",
-        ClusterKeys.HostSecretName, "pki.new", "pki",
+        ClusterKeys.HostSecretName, MemberRecord.FileName, "pki.new", "pki",
     ];
 
     private readonly List<FileStream> _locks = [];

@@ -2,8 +2,11 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Api.Documents;
+using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Platform;
+using ControlPlane.Replica;
+using ControlPlane.Replica.Offline;
 using ControlPlane.Server.Security;
 
 namespace ControlPlane.Commands.Installation;
@@ -19,17 +22,25 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
     public const string Root = "/var/lib/controlplane";
     public const string ServerDirectory = Root + "/server", AgentDirectory = Root + "/agent";
     public const string AdminKubeConfigPath = ServerDirectory + "/kubeconfig";
+    public const string StoreDirectory = ServerDirectory + "/store";
+    public const string MemberRecordPath = ServerDirectory + "/" + MemberRecord.FileName;
+    public const string FilePath = Root + "/setup.json";
     public const string SnapshotPath = Root + "/pre-upgrade.snapshot";
     public const string PreviousSnapshotPath = SnapshotPath + ".previous";
     public const int ApiPort = 6443, PeerPort = 7000;
 
-    private const string FilePath = Root + "/setup.json", AgentKubeConfigPath = AgentDirectory + "/kubeconfig";
+    private const string AgentKubeConfigPath = AgentDirectory + "/kubeconfig";
 
     public static bool Exists => File.Exists(FilePath);
 
     public static bool HasNodeCertificate => File.Exists(AgentKubeConfigPath);
 
-    public static bool HasStore => Directory.Exists(Path.Combine(ServerDirectory, "store"));
+    public static bool HasStore => Directory.Exists(StoreDirectory);
+
+    /// <summary>The IDs of this host's member, from its store or else its record. Null if neither has them.</summary>
+    public static MemberRecord? MemberIds =>
+        StoppedMember.ReadIds(StoreDirectory)
+        ?? (MemberRecord.Read(MemberRecordPath) is { Member: not null } record ? record : null);
 
     /// <summary>The server's <c>--join</c>. Null until it is a member, and on the first host.</summary>
     public string? Peers { get; init; }
@@ -72,6 +83,18 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
 
     /// <summary>Whether the cluster knows the host's name and address, after which the name is fixed.</summary>
     public bool IsRegistered => IsServer ? Peers is not null || Server is not null || HasStore : HasNodeCertificate;
+
+    /// <summary>Whether its server has run in a cluster. Earlier releases wrote no record of that.</summary>
+    public bool HasBeenMember => IsServer && (Agent is not null || File.Exists(MemberRecordPath));
+
+    /// <summary>False on a host that was renumbered, and on a copy of the host.</summary>
+    public bool HoldsAddress => ApiAddresses.Address(Address) is { } own && HostAddresses.LinkOf(own) is not null;
+
+    /// <summary>Keeps this host's server from ever creating a cluster on an empty store (ADR 247).</summary>
+    public static void RecordMembership()
+    {
+        if (!File.Exists(MemberRecordPath)) (MemberIds ?? MemberRecord.Unknown).Write(MemberRecordPath);
+    }
 
     public static Uri ApiUrlOf(string address) => new($"https://{address}:{ApiPort}");
 

@@ -151,6 +151,7 @@ internal static class MemberCommand
             var since = member.UnreachableSince is { } moment ? $" since {moment}" : "";
             var blobs = member.MissingBlobs is > 0 and var count ? $", lacks {count} image blobs" : "";
             var state = $"{member.State}{since}{(member.DiskFull == true ? ", disk full" : "")}{blobs}";
+            if (member.DataLost == true) state += ", data lost";
             rows.Add([member.Name, member.Id, member.Role, state, member.PeerAddress]);
         }
 
