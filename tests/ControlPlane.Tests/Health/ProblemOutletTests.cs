@@ -50,7 +50,7 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
             items.Add("Node", "n", "status: {conditions: [{type: Ready, status: Unknown, message: no heartbeat}]}")),
         [nameof(DuplicateAgentProblems)] = new(Admin, "a second one at 10.0.0.4", items => items.Add(
             "Event", "default/e", $"type: Warning, reason: DuplicateAgent, lastTimestamp: '{Time}', "
-            + "message: a second one at 10.0.0.4, involvedObject: {kind: Node, name: n, uid: '"
+            + "message: a second one at 10.0.0.4, involvedObject: {kind: Node, uid: '"
             + items.Add("Node", "n", "status: {conditions: [{type: Ready, status: 'True'}]}").Uid + "'}")),
         [nameof(ServiceProblems)] = new(Team, "app=wbe matches no pod", items =>
             items.Add("Service", "ns/s", "spec: {selector: {app: wbe}}")),
