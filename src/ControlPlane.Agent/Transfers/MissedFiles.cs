@@ -14,12 +14,16 @@ internal sealed class MissedFiles
     private readonly List<long> _archivedInodes = [];
     private readonly List<string> _examples = [];
     private long _count;
+    private string? _firstVanished;
 
     /// <summary>A clause that names the first few, or null if there are none.</summary>
     public string? Summary => _count == 0 ? null
         : string.Join(", ", _examples) + (_count > ExamplesMax ? $", and {_count - ExamplesMax} more changed" : "");
 
     public void OnArchived(long inode) => _archivedInodes.Add(inode);
+
+    /// <summary>Records a listed entry that was gone when its turn came. <see cref="AddMoved"/> judges it.</summary>
+    public void OnVanished(string path) => _firstVanished ??= path;
 
     /// <param name="change">Follows the path, as in "shrank".</param>
     public void Add(string path, string change)
@@ -30,13 +34,16 @@ internal sealed class MissedFiles
 
     /// <summary>
     /// Adds what is older than the archive and is not in it: it has moved from a directory that had not been read to
-    /// one that had. Call it after the last entry.
+    /// one that had. Also adds a deletion if a new file may have its data, as after a compaction. Call it after the
+    /// last entry.
     /// </summary>
     /// <param name="onEntry">May throw to cancel.</param>
     public void AddMoved(int directory, int depthMax, Action onEntry)
     {
         _archivedInodes.Sort();
+        var hasNewData = false;
         Visit(directory, ".", depth: 0);
+        if (hasNewData && _firstVanished is not null) Add(_firstVanished, "vanished");
 
         void Visit(int parent, string path, int depth)
         {
@@ -44,7 +51,9 @@ internal sealed class MissedFiles
             {
                 onEntry();
                 if (FileSyscalls.StatusOf(parent, name) is not { IsMountPoint: false } status) continue;
-                if (status.Created.CompareTo(_started) < 0 && _archivedInodes.BinarySearch(status.Inode) < 0)
+                var isNew = status.Created.CompareTo(_started) >= 0;
+                hasNewData |= isNew && status is { Type: FileStatus.RegularType, SizeBytes: > 0 };
+                if (!isNew && _archivedInodes.BinarySearch(status.Inode) < 0)
                 {
                     Add($"{path}/{name}", "moved");
                     continue;

@@ -164,9 +164,9 @@ internal sealed class VolumeArchiver
                 continue;
             }
 
-            // A file that is gone was deleted, or else MissedFiles.AddMoved finds it.
             var inner = FileSyscalls.OpenAt(descriptor, name, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
-            if (inner != -Native.ErrNoSuchFile) Add(inner, $"{path}/{name}", depth + 1);
+            if (inner == -Native.ErrNoSuchFile) _missed?.OnVanished($"{path}/{name}");
+            else Add(inner, $"{path}/{name}", depth + 1);
         }
 
         databases?.Finish();
