@@ -124,6 +124,10 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
         if (!database.TryUpdate(MayHoldLock)) return Outcome.TooSlow;
         var areJournalsWhole = CopyJournals(MayHoldLock);
 
+        // After a rename over the database, the journals belong to its successor.
+        var isReplaced = before?.Inode != FileSyscalls.StatusOf((int)database.Original.DangerousGetHandle(), "")?.Inode;
+        if (isReplaced && Names.Skip(1).Any(file => _files[file] is not null)) return Outcome.Changed;
+
         // A connection that has created the index meanwhile was free to checkpoint.
         var hasNewIndex = index is null && _files[name + IndexSuffix] is not null;
         return areJournalsWhole && !hasNewIndex && before == StatusOf(name) ? Outcome.Consistent : Outcome.Changed;
