@@ -19,6 +19,9 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
     // the last connection from deleting the WAL.
     private const long SharedOffset = 0x4000_0002, SharedLength = 510;
 
+    // A writer locks this byte while it waits for the readers to leave.
+    private const long PendingOffset = 0x4000_0000;
+
     // In the WAL's index, the read locks 0 and 1. The first prevents a checkpoint, and the second a restart of the WAL.
     private const long ReadLocksOffset = 123, ReadLocksLength = 2;
 
@@ -69,6 +72,9 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
         if (TryCopyIdle(database)) return true;
         for (var round = 0; round < LockedRoundsMax; round++)
         {
+            // A writer that has waited for the previous round goes first, or the rounds would add up to its timeout.
+            if (round > 0 && TryLock(database.Original, PendingOffset, 1)) OpenFiles.Unlock(database.Original);
+
             // An app with locking_mode=EXCLUSIVE never lets a reader in.
             if (!TryLock(database.Original, SharedOffset, SharedLength)) return TryCopyIdle(database);
             try
