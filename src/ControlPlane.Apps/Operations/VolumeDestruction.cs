@@ -52,13 +52,19 @@ internal sealed class VolumeDestruction(ReleaseContext context, ReleaseLock held
         await Poll.UntilAsync(() => IsUnusedAsync(key.Name, stop), ProcessFollower.PollInterval * 2, context.Timeout,
             TimeProvider.System, stop);
         var backups = new BackupRequests(Store, key.Name, held.KeepAsync);
+        var isLocal = await Store.IsLocalAsync(claim, stop);
+
+        // Once the kind is known to exist, a 404 means that someone has canceled the backup by deleting it.
+        var hasKind = false;
         try
         {
             var earlier = await backups.ListAsync(stop);
+            hasKind = true;
             var hasWorked = earlier.Exists(one => one.Status.Phase == VolumeCopyPhase.Succeeded);
-            return Judge(await backups.RunAsync(context.Timeout, stop), hasWorked);
+            return Judge(await backups.RunAsync(context.Timeout, stop), hasWorked, isLocal);
         }
-        catch (ApiException rejected) when (rejected.Status.Code is 403 or 404 or 422)
+        catch (ApiException rejected) when (rejected.Status.Code is 403 or 422
+            || (rejected.Status.Code == 404 && !hasKind))
         {
             WarnOfNoBackup(key.Name, rejected.Message);
             return true;
@@ -72,7 +78,7 @@ internal sealed class VolumeDestruction(ReleaseContext context, ReleaseLock held
         return !claims.Any(claim => _backedUp.Contains(claim.Name));
     }, ProcessFollower.PollInterval * 2, ReleaseLock.Duration, TimeProvider.System, stop);
 
-    private bool Judge(VolumeBackup backup, bool hasWorked)
+    private bool Judge(VolumeBackup backup, bool hasWorked, bool isLocal)
     {
         var claim = backup.Spec.Claim;
         var name = backup.Metadata.Name;
@@ -86,7 +92,8 @@ internal sealed class VolumeDestruction(ReleaseContext context, ReleaseLock held
             return true;
         }
 
-        if (status.Phase == VolumeCopyPhase.Failed && !hasWorked)
+        var isImpossible = !isLocal || VolumeCopyMessage.IsOff(status.Message);
+        if (status.Phase == VolumeCopyPhase.Failed && isImpossible && !hasWorked)
         {
             WarnOfNoBackup(claim, status.Message);
             return true;

@@ -63,7 +63,7 @@ internal sealed class VolumeCopyController : IController
     public string Name => Component;
 
     private VolumeBackupSettings Settings => _backups.VolumesOf(_backups.Setup) ?? throw new VolumeCopyException(
-        "volume backups are off; an administrator turns them on with `controlplane backup setup`");
+        $"{VolumeCopyMessage.Off}; an administrator turns them on with `controlplane backup setup`");
 
     public async Task RunAsync(CancellationToken stop)
     {

@@ -118,6 +118,17 @@ public sealed class AppVolumeTests : IDisposable
     }
 
     [Fact]
+    public async Task A_claim_stays_if_its_first_backup_fails_although_there_is_storage()
+    {
+        _backupStatus = "{phase: Failed, message: no space}";
+        await ReleaseAsync("");
+        Bind();
+
+        Assert.False(await IsDestroyedAsync());
+        Assert.Contains("stays, because its last backup did not work (no space)", $"{_output}");
+    }
+
+    [Fact]
     public async Task A_volume_grows_and_never_shrinks()
     {
         await ReleaseAsync("");

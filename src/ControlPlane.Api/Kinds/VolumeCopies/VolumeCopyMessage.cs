@@ -9,6 +9,11 @@ internal static class VolumeCopyMessage
     /// <summary>Is part of the message of a backup that has succeeded, but does not count as a last copy.</summary>
     public const string Unsafe = "this backup is not safe, because the backup directory lacks its mount";
 
+    /// <summary>Is part of the message of a backup that has failed because the cluster has no destination.</summary>
+    public const string Off = "volume backups are off";
+
+    public static bool IsOff(string? message) => message?.Contains(Off, StringComparison.Ordinal) == true;
+
     public static bool IsUnsafe(string? message) => message?.Contains(Unsafe, StringComparison.Ordinal) == true;
 
     public static bool IsIncomplete(string? message) =>
