@@ -117,7 +117,11 @@ internal static class ClaimSteps
 
         // An upgrade can fail after it has made another claim current.
         var swapsClaims = world.Request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade;
-        if (isDeploy || !(world.AppliesSettings || swapsClaims)) return null;
+
+        // A claim that a restore has created has no schedule, and without one its WAL is not archived either.
+        var lacksSchedule = world is { Request.Action: DatabaseAction.Restore, Server: not null }
+            && world.ClaimOf(First).Annotation(LocalVolumeAnnotations.BackupSchedule) is null;
+        if (isDeploy || !(world.AppliesSettings || swapsClaims || lacksSchedule)) return null;
         return Edit(PersistentVolumeClaim.Resource, world.ClaimOf(First),
             claim => claim.Annotate(LocalVolumeAnnotations.BackupSchedule, world.Database.BackupSchedule));
     }

@@ -226,6 +226,17 @@ public sealed class DatabaseServerTests
     }
 
     [Fact]
+    public async Task A_restore_that_creates_the_claim_schedules_its_backups()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        rig.Postgres.LoseClaims();
+        await rig.SettleAsync();
+        await RequestAsync(rig, "version: 17", "Restore, backup: shop.postgres-17.at-latest");
+        var claim = rig.Postgres.Find(PersistentVolumeClaim.Resource, "shop.postgres-17");
+        Assert.Contains("backup-schedule", $"{claim.At("metadata", "annotations")}");
+    }
+
+    [Fact]
     public async Task An_upgrade_that_fails_after_its_copy_still_schedules_backups()
     {
         var rig = await DatabaseRig.StartAsync();
