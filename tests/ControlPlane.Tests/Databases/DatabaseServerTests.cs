@@ -214,6 +214,9 @@ public sealed class DatabaseServerTests
         rig.AssertWritable();
         var pinned = rig.Api.All<VolumeRestore>().Single().Metadata.Annotations![RecoveryTarget.NamespaceUidAnnotation];
         Assert.Equal(rig.Api.Find<Namespace>(null, "default")!.Metadata.Uid, pinned);
+        var restore = new ResourceKey(VolumeRestore.Resource, "ns", rig.Api.All<VolumeRestore>()[0].Metadata.Name);
+        var unpin = TestPipeline.Parse($"metadata: {{annotations: {{{RecoveryTarget.NamespaceUidAnnotation}: null}}}}");
+        Assert.Contains("immutable", Assert.Throws<ApiException>(() => rig.Api.Patch(restore, unpin)).Message);
 
         rig.Delete();
         rig.Postgres.LoseClaims();

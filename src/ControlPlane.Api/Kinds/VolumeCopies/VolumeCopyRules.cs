@@ -55,4 +55,12 @@ internal sealed class VolumeRestoreRules : VolumeCopyRules
             spec.Invalid("file", "must be volumes/NAMESPACE.UID/CLAIM/FILE, relative to --volume-backup-to");
         }
     }
+
+    // Without its pin, a restore that the controller has created would read a later namespace with the source's name.
+    internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)
+    {
+        base.CheckUpdate(updated, existing, subresource);
+        var annotations = updated.ChildOrEmpty("metadata", "annotations");
+        annotations.Immutable(existing.At("metadata", "annotations"), RecoveryTarget.NamespaceUidAnnotation);
+    }
 }
