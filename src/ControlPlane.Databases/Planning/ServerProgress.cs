@@ -44,7 +44,9 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
 
         if (_server.Spec.Request is { } request && IsNew(request))
         {
-            var version = ServerSteps.IsDestroyed(world) ? null : Status.Version;
+            // The version keeps the source from being read again for someone who was never authorized to read it.
+            var startsAnew = ServerSteps.IsDestroyed(world) && _server.Spec.Source is null;
+            var version = startsAnew ? null : Status.Version;
             return Start(request) with { RequestCount = (Status.RequestCount ?? 0) + 1, Version = version };
         }
 
