@@ -28,8 +28,7 @@ internal static class BackupHistories
     {
         try
         {
-            // No claim has this name, so the server reads little.
-            await FetchAsync(cluster, cluster.Namespace, "_", stop);
+            await FetchAsync(cluster, cluster.Namespace, BackupHistoryList.ProbeClaim, stop);
             return true;
         }
         catch (ApiException failure)

@@ -21,6 +21,7 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
     /// <inheritdoc cref="ApiServer.Sessions.BackupHistoryReader"/>
     public async Task<BackupHistoryList> ListAsync(string? @namespace, string? claim, CancellationToken stop)
     {
+        if (claim == BackupHistoryList.ProbeClaim) return new BackupHistoryList([]);
         await _slots.WaitAsync(stop);
         try
         {

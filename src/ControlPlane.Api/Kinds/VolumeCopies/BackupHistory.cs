@@ -39,6 +39,9 @@ internal sealed record BackupHistoryList(ImmutableArray<BackupHistory> Items)
 {
     public const string Path = "/controlplane/v1/backup-histories";
 
+    /// <summary>No claim has this name. A request for it returns nothing, and does not read the storage.</summary>
+    public const string ProbeClaim = "_";
+
     /// <summary>Without a filter: the last write of a cluster from which this one was restored.</summary>
     public DateTimeOffset? LastWriteOfOriginal { get; init; }
 }
