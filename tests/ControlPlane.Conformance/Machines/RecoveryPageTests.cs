@@ -102,6 +102,14 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         await RunAsync(gone[1]);
         await AssertDataAsync();
 
+        // `recover` chooses the nodes. The next faults fill the volume's disk, and spare only the database's host.
+        await RunAsync("""
+            database=$(kubectl get pvc -l controlplane.dev/database -o jsonpath={.items[0].metadata.name})
+            controlplane volume move $database --node host-1
+            controlplane volume move shop.volume-uploads --node host-2
+            """);
+        await AssertDataAsync();
+
         await RunAsync(gone[2]);
         Copy("token", to: 4);
         Assert.Contains("Promoted host-3", await Hosts.OkAsync(4, $"hostname host-3; {gone[3]}"));
