@@ -30,9 +30,8 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
     /// <exception cref="UserException">The input is invalid, or the build or the release has failed.</exception>
     public async Task DeployAsync(Func<Cluster> connect, CancellationToken stop)
     {
-        var directory = request.Directory;
         var definition = AppDefinition.Read(request);
-        var name = AppNameResolver.ForDeploy(request.Name, directory);
+        var name = AppNameResolver.ForDeploy(request.Name, request.Directory);
         var files = request.Image is null ? await FileSelection.SelectAsync(request, stop) : new([], []);
         var isDryRun = request.IsDryRun;
         var timeout = request.Timeout;
@@ -45,15 +44,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         if (current is not null && AppDefinition.HasOnlyImage(request)) definition = definition.InheritFrom(current);
         var settings = definition.Settings;
         var planner = await NewPlannerAsync(store, files.Paths, definition, current, stop);
-        var plan = planner.Plan();
-        if (plan is LayerPlan layer) plan = ServedSources.Guard(layer, directory, files.Paths, settings);
-        if (definition.IsInherited)
-        {
-            plan.Report.Add($"No Procfile or {Appfile.FileName} here: keeping the app's processes and settings");
-        }
-
-        // Only now is it known whether there is a web process to have settings.
-        if (!plan.Processes.ContainsKey(Procfile.Web)) Appfile.Read(directory, plan.Processes.Keys);
+        var plan = Complete(planner.Plan(), definition, files.Paths);
         Report(plan, files);
         var givenPort = plan.Flags.GetValueOrDefault(DeployPlanner.PortFlag);
         var port = await PortAsync(givenPort, cluster, stop);
@@ -100,6 +91,20 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         await DatabaseMaintenance.AnnounceUpdatesAsync(session, app, publisher, plan, stop);
         if (await HostSurvival.ReadAsync(store, stop) is { } survival) terminal.Out.WriteLine(survival.Line);
         await session.AnnounceAsync(release, stop);
+    }
+
+    private DeployPlan Complete(DeployPlan plan, AppDefinition definition, List<string> paths)
+    {
+        var directory = request.Directory;
+        if (plan is LayerPlan layer) plan = ServedSources.Guard(layer, directory, paths, definition.Settings);
+        if (definition.IsInherited)
+        {
+            plan.Report.Add($"No Procfile or {Appfile.FileName} here: keeping the app's processes and settings");
+        }
+
+        // Only now is it known whether there is a web process to have settings.
+        if (!plan.Processes.ContainsKey(Procfile.Web)) Appfile.Read(directory, plan.Processes.Keys);
+        return plan;
     }
 
     private async Task WarnOfLostFilesAsync(AppStore store, AppVersion app, DeployPlan plan, FileSelection files,

@@ -87,9 +87,7 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
 
             if (worst is not null && check.HasFailed(worst)) failure = waiting;
             if (worst is not null) failure = FailureOf(worst, process) ?? failure;
-            var hasOwnLimit = isJob && worst?.Status.Phase is not (null or PodPhase.Pending)
-                && app.MigrationSecondsFor(timeout) is not null;
-            if (elapsed > timeout && !hasOwnLimit)
+            if (elapsed > timeout && !(isJob && HasOwnLimit(worst)))
             {
                 failure ??= $"--timeout {Durations.Exact(timeout)} has passed, and {waiting}";
             }
@@ -137,6 +135,10 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
     /// <summary>Only the node can confirm an exit. Like a worker's recovery, this gives up on a lost one.</summary>
     public static bool HasExited(Pod pod) =>
         pod.IsFinished || pod.Metadata.DeletionTimestamp + LostNodeMargin < TimeProvider.System.GetUtcNow();
+
+    // Once a migration runs, its own deadline replaces --timeout.
+    private bool HasOwnLimit(Pod? migration) => migration?.Status.Phase is not (null or PodPhase.Pending)
+        && app.MigrationSecondsFor(context.Timeout) is not null;
 
     private async Task<List<Pod>> PodsOfAsync(string process, CancellationToken stop)
     {
