@@ -73,6 +73,7 @@ internal sealed class ServerAccess(
                 member switch
                 {
                     { HasStarted: false } => "not started",
+                    { IsStalled: true } => "✕ stalled",
                     { UnreachableSince: null } => "reachable",
                     _ => "✕ unreachable",
                 },
