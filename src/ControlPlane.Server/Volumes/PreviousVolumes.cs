@@ -80,8 +80,19 @@ internal sealed class PreviousVolumes(IResourceClient client, CancellationToken 
         var document = PreviousClaim.EarlierDocumentOf(claim, previous);
         var isLost = volume.LocalNode is { } node && await client.FindAsync<Node>(null, node, stop) is null;
         if (isLost || await TryBindAsync(team, document, volume)) return true;
-        return !PreviousClaim.IsOldest(previous, claim, await client.ListAsync<PersistentVolumeClaim>(new(team), stop));
+
+        // A marked volume is kept while there is room, since its host may have returned with its disk. Most likely
+        // it is empty, so it never counts as the oldest copy.
+        if (IsMarkedAsLost(volume)) return true;
+        var volumes = await client.ListAsync<PersistentVolume>(ListQuery.All, stop);
+        var marked = volumes.FindAll(IsMarkedAsLost);
+        var claims = await client.ListAsync<PersistentVolumeClaim>(new(team), stop);
+        var withData = claims.Where(one => !marked.Exists(lost => lost.Metadata.Name == one.Spec.VolumeName));
+        return !PreviousClaim.IsOldest(previous, claim, withData);
     }
+
+    private static bool IsMarkedAsLost(PersistentVolume volume) =>
+        volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.NodeLost) == true;
 
     private async Task<bool> TryBindAsync(string? team, JsonObject document, PersistentVolume volume)
     {

@@ -43,6 +43,8 @@ public sealed class PreviousVolumesTests
     [InlineData(9, "today monday tuesday", "monday today tuesday")]
     [InlineData(2, "today monday tuesday", "today tuesday")]
     [InlineData(1, "today monday tuesday", "today")]
+    [InlineData(1, "lost monday", "monday")]
+    [InlineData(2, "lost monday tuesday", "lost monday")]
     [InlineData(1, "today monday:undo", "monday")]
     [InlineData(1, "today monday:undo again tuesday", "again")]
     [InlineData(1, "today monday:undo again:redo monday2", "again")]
@@ -142,8 +144,10 @@ public sealed class PreviousVolumesTests
 
     private async Task<PersistentVolume> VolumeAsync(string name, string claim)
     {
+        var mark = name == "lost" ? LocalVolumeAnnotations.NodeLost : "other";
         var volume = await _api.CreateAsync<PersistentVolume>(null, Parse($$"""
-            {"metadata": {"name": "{{name}}"}, "spec": {"accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"},
+            {"metadata": {"name": "{{name}}", "annotations": {"{{mark}}": "true"} },
+             "spec": {"accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"},
              "capacity": {"storage": "1Gi"}, "claimRef": {"namespace": "default", "name": "{{claim}}"} } }
             """), Stop);
         await _api.MergePatchAsync(volume.ToKey(), Parse("""{"status": {"phase": "Bound"}}"""), Stop, "status");
