@@ -1,4 +1,6 @@
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
@@ -27,11 +29,11 @@ internal sealed class VolumeDestruction(ReleaseContext context, ReleaseLock held
     public async Task SelectAsync(List<ResourceKey> doomed, CancellationToken stop)
     {
         if (!doomed.Exists(key => key.Resource == PersistentVolumeClaim.Resource)) return;
-        _volumes = AppVolume.AllOf(await FindCurrentAsync(stop));
+        _volumes = AppVolume.AllOf(await FindCurrentAsync(Store, stop));
         var deployments = await Store.Client.ListAsync(Deployment.Resource, new(Store.Namespace, AppLabels.App), stop);
         var named = deployments.Items.SelectMany(one => AppVersion.AppliedSettingsOf(one.ToDocument()).Volumes)
             .Select(volume => volume.Claim).OfType<string>()
-            .Union(_volumes.Where(volume => volume.IsExternal).Select(volume => volume.Claim));
+            .Union(await ExternalClaimsOfReleasesAsync(stop));
         foreach (var claim in named)
         {
             if (!doomed.Remove(Store.KeyOf(PersistentVolumeClaim.Resource, claim))) continue;
@@ -113,11 +115,27 @@ internal sealed class VolumeDestruction(ReleaseContext context, ReleaseLock held
             .All(ProcessFollower.HasExited);
     }
 
-    private async Task<AppVersion?> FindCurrentAsync(CancellationToken stop)
+    // Schedules, `release` and `run` have no Deployment.
+    private async Task<List<string>> ExternalClaimsOfReleasesAsync(CancellationToken stop)
+    {
+        var selector = $"{AppLabels.App},{AppRelease.Label}";
+        var releases = await Store.Client.ListAsync(ConfigMap.Resource, new(Store.Namespace, selector), stop);
+        var apps = releases.Items.Select(one => one.ToDocument().Text("metadata", "labels", AppLabels.App));
+        var claims = new List<string>();
+        foreach (var app in apps.Distinct())
+        {
+            var volumes = AppVolume.AllOf(await FindCurrentAsync(Store with { Name = app }, stop));
+            claims.AddRange(volumes.Where(volume => volume.IsExternal).Select(volume => volume.Claim));
+        }
+
+        return claims;
+    }
+
+    private static async Task<AppVersion?> FindCurrentAsync(AppStore store, CancellationToken stop)
     {
         try
         {
-            return (await Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
+            return (await store.ReleasesAsync(stop)).LastOrDefault()?.Version;
         }
         catch (UserException)
         {

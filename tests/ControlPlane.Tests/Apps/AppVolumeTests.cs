@@ -213,6 +213,16 @@ public sealed class AppVolumeTests : IDisposable
         Assert.Equal(["nfs"], (target with { Settings = Promotion.Merge(source, target) }).Claims);
     }
 
+    [Fact]
+    public async Task Destroy_spares_a_claim_that_another_app_mounts_without_a_deployment()
+    {
+        var other = _context.Store with { Name = "blog" };
+        var app = App("processes: {run: {volumes: {data: {path: /d, claim: shop.volume-data}}}}");
+        var release = new AppRelease(1, app with { Name = "blog" }, "", "dana");
+        await other.CreateAsync(ConfigMap.Resource, release.ToConfigMap(other), Stop);
+        Assert.False(await IsDestroyedAsync());
+    }
+
     private static JsonObject Yaml(string text) => YamlDocuments.Read(text, "test")[0].Root.DeepClone().AsObject();
 
     private static AppVersion App(string appfile) =>
