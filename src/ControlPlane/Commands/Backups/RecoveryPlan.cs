@@ -55,6 +55,15 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
            select step,
     ];
 
+    /// <summary>
+    /// Returns the claims whose Node is younger than their volume. Only the user knows whether that is a new host,
+    /// which lacks the data, or the old one, which has newer data than any backup.
+    /// </summary>
+    public List<PersistentVolumeClaim> FindDoubtful() => claims.FindAll(claim =>
+        NodeOf(claim) is { } name && !IsLost(claim) && IsInUse(claim) && !DisposableClaims.Includes(claim.Metadata)
+        && volumes.Exists(volume => volume.Metadata.Name == claim.Spec.VolumeName
+            && volume.Metadata.CreationTimestamp < _nodes[name].Metadata.CreationTimestamp));
+
     private string? NodeOf(PersistentVolumeClaim claim) =>
         _nodesByVolume.GetValueOrDefault(claim.Spec.VolumeName ?? "");
 
