@@ -132,12 +132,25 @@ internal sealed class CriConfigs(string data)
         return result;
     }
 
+    // CRI has a field for a user's name, but none for a group's.
+    private static long? GroupIdOf(string? group)
+    {
+        if (string.IsNullOrEmpty(group)) return null;
+        if (group == "root") return 0;
+        if (int.TryParse(group, NumberStyles.None, CultureInfo.InvariantCulture, out var id)) return id;
+        throw new ConfigurationMissingException($"{AgentAnnotations.RunAsUser} names the group {group}, but on "
+            + "containerd a group must be numeric; set runAsGroup");
+    }
+
     private static RunSecurity SecurityOf(Pod pod, Container container, StoredImage image, string? target)
     {
         var own = container.SecurityContext;
         var shared = pod.Spec.SecurityContext;
         var security = NativeContainers.SecurityOf(pod, container);
-        var name = (AgentAnnotations.UserOf(pod, container) ?? image.Program.User) is [_, ..] named ? named : "0";
+        var isOverridden = (own?.RunAsUser ?? shared?.RunAsUser) is not null;
+        var annotated = isOverridden ? null : AgentAnnotations.UserOf(pod, container)?.Split(':', 2);
+        var name = (annotated?[0] ?? image.Program.User) is [_, ..] named ? named : "0";
+        var group = own?.RunAsGroup ?? shared?.RunAsGroup ?? GroupIdOf(annotated?.ElementAtOrDefault(1));
         var user = own?.RunAsUser ?? shared?.RunAsUser
             ?? (int.TryParse(name, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null);
         RunAs.RequireAllowed(pod, container, user);
@@ -145,7 +158,7 @@ internal sealed class CriConfigs(string data)
         {
             User = user is null ? null : new() { Value = user.Value },
             UserName = user is null ? name : "",
-            Group = (own?.RunAsGroup ?? shared?.RunAsGroup) is { } group ? new() { Value = group } : null,
+            Group = group is null ? null : new() { Value = group.Value },
             Groups = { RunAs.GroupsOf(pod).Select(other => (long)other) },
             Capabilities = new() { Drop = { "ALL" }, Add = { security.CapabilityNames } },
             Privileged = security.IsPrivileged,
