@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
@@ -17,15 +18,35 @@ namespace ControlPlane.Apps.Operations;
 /// <param name="Pauses">What is down until it has started on another host.</param>
 internal sealed record HostSurvival(IReadOnlyList<string> Obstacles, IReadOnlyList<string> Pauses)
 {
+    /// <summary>Why the objects could not be read, or null.</summary>
+    public string? Failure { get; private init; }
+
     public string Line => (Obstacles.Count, Pauses.Count) switch
     {
+        _ when Failure is not null => $"Survives a host: unknown ({Failure}); see `controlplane app status` later",
         (0, 0) => "Survives a host: yes",
         (0, _) => $"Survives a host: after a pause, because {string.Join("; ", Pauses)}",
         _ => $"Survives a host: no, because {string.Join("; ", Obstacles)}",
     };
 
+    /// <summary>A failed request is no error here, because a deploy calls this after its release.</summary>
     /// <returns>Null if the app has no release.</returns>
     public static async Task<HostSurvival?> ReadAsync(AppStore store, CancellationToken stop)
+    {
+        try
+        {
+            return await ReadOrThrowAsync(store, stop);
+        }
+        catch (Exception failure) when (!stop.IsCancellationRequested && IsFailedRequest(failure))
+        {
+            return new HostSurvival([], []) { Failure = failure.Message };
+        }
+    }
+
+    private static bool IsFailedRequest(Exception failure) =>
+        failure is ApiException or IOException or HttpRequestException or OperationCanceledException;
+
+    private static async Task<HostSurvival?> ReadOrThrowAsync(AppStore store, CancellationToken stop)
     {
         if ((await store.ReleasesAsync(stop)).LastOrDefault()?.Version is not { } app) return null;
         var obstacles = new List<string>();
@@ -60,7 +81,7 @@ internal sealed record HostSurvival(IReadOnlyList<string> Obstacles, IReadOnlyLi
 
     public JsonObject ToJson() => new()
     {
-        ["survives"] = Obstacles.Count == 0,
+        ["survives"] = Failure is null ? (bool?)(Obstacles.Count == 0) : null,
         ["obstacles"] = new JsonArray([.. Obstacles.Select(one => (JsonNode)one)]),
         ["pauses"] = new JsonArray([.. Pauses.Select(one => (JsonNode)one)]),
     };
