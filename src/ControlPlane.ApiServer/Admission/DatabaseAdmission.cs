@@ -93,6 +93,7 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         }
 
         if (request.Target.WritesObject && ChangesSource(request)) CheckSource(request);
+        else if (request.Target.WritesObject && ChangesVersionBeforeFill(request)) CheckBackup(request, "source");
         if (request.Object.Object("spec", "request") is not { } wanted) return;
         if (JsonNode.DeepEquals(wanted, request.OldObject.At("spec", "request"))) return;
         var action = wanted.Text("action");
@@ -109,6 +110,11 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
 
     private static bool ChangesSource(AdmissionRequest request) =>
         !JsonNode.DeepEquals(request.Object.At("spec", "source"), request.OldObject.At("spec", "source"));
+
+    // The source of a blocked database is still to be read, into the claim of the version that is declared by then.
+    private static bool ChangesVersionBeforeFill(AdmissionRequest request) =>
+        request.Object.Object("spec", "source") is not null && request.OldObject.Number("status", "version") is null
+        && request.Object.Number("spec", "version") != request.OldObject.Number("spec", "version");
 
     private static string? PinOf(JsonObject? server) => server.TextOrNull("metadata", "annotations", Pin);
 
