@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -16,13 +17,45 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
     // Each reads thousands of names, and on a hung mount blocks a thread.
     private const int ConcurrentListingsMax = 4;
 
-    private readonly SemaphoreSlim _slots = new(ConcurrentListingsMax);
+    // Includes the wait for a slot.
+    private static readonly TimeSpan NamespaceTimeout = TimeSpan.FromMinutes(2);
+
+    // Separate, so that no tenant delays an administrator's recovery.
+    private readonly SemaphoreSlim _clusterSlots = new(ConcurrentListingsMax);
+    private readonly SemaphoreSlim _namespaceSlots = new(ConcurrentListingsMax);
+
+    // A namespace holds at most one slot.
+    private readonly ConcurrentDictionary<string, SemaphoreSlim> _locksByNamespace = new();
 
     /// <inheritdoc cref="ApiServer.Sessions.BackupHistoryReader"/>
     public async Task<BackupHistoryList> ListAsync(string? @namespace, string? claim, CancellationToken stop)
     {
         if (claim == BackupHistoryList.ProbeClaim) return new BackupHistoryList([]);
-        await _slots.WaitAsync(stop);
+        if (@namespace is null) return await ListInSlotAsync(_clusterSlots, null, claim, stop);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        timeout.CancelAfter(NamespaceTimeout);
+        var namespaceLock = _locksByNamespace.GetOrAdd(@namespace, _ => new SemaphoreSlim(1));
+        var isLocked = false;
+        try
+        {
+            await namespaceLock.WaitAsync(timeout.Token);
+            isLocked = true;
+            return await ListInSlotAsync(_namespaceSlots, @namespace, claim, timeout.Token);
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested && !stop.IsCancellationRequested)
+        {
+            throw ApiErrors.Timeout("listing the backup storage timed out, because it is slow or busy; try again");
+        }
+        finally
+        {
+            if (isLocked) namespaceLock.Release();
+        }
+    }
+
+    private async Task<BackupHistoryList> ListInSlotAsync(
+        SemaphoreSlim slots, string? @namespace, string? claim, CancellationToken stop)
+    {
+        await slots.WaitAsync(stop);
         try
         {
             var setup = configuration.Setup;
@@ -41,7 +74,7 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
         }
         finally
         {
-            _slots.Release();
+            slots.Release();
         }
     }
 
