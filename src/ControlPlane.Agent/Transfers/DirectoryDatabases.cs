@@ -23,7 +23,7 @@ internal sealed class DirectoryDatabases(
         var snapshot = new SqliteSnapshot(directory, name, staging, onProgress);
         var statuses = snapshot.ReadStatuses();
         var sizeBytes = snapshot.Names.Sum(file => FileSyscalls.StatusOf(directory, file)?.AllocatedBytes ?? 0);
-        var hasRoom = sizeBytes < new DriveInfo(staging).AvailableFreeSpace / 2;
+        var hasRoom = sizeBytes < StagingBytesMax();
         if (!hasRoom || _snapshotByName.Values.Distinct().Count() == OpenSnapshotsMax)
         {
             _unstaged.Add((name, snapshot, statuses));
@@ -56,5 +56,14 @@ internal sealed class DirectoryDatabases(
     public void Dispose()
     {
         foreach (var snapshot in _snapshotByName.Values.Distinct()) snapshot.Dispose();
+    }
+
+    // A snapshot must not cause DiskPressure, which starts at 10% free. A node that has it anyway still gets backups.
+    private long StagingBytesMax()
+    {
+        var disk = new DriveInfo(staging);
+        var freeBytes = disk.AvailableFreeSpace;
+        var spareBytes = freeBytes - disk.TotalSize / 10;
+        return (spareBytes > 0 ? spareBytes : freeBytes) / 2;
     }
 }
