@@ -65,7 +65,9 @@ internal sealed class TaskMounts(
             return [];
         }
 
-        InitFile = stem + ".init";
+        // The file has the values of Secrets, so it is deleted at the pod's end, which the run's other files outlast.
+        InitFile = Path.Combine(Directory.CreateDirectory(directory.TaskData).FullName, "init");
+        File.Delete(InitFile);
         File.WriteAllBytes(InitFile, []);
         return [new(InitFile, TaskInit.Path, IsReadOnly: true)];
     }
