@@ -128,7 +128,7 @@ internal sealed class OciRuntime : IHostRuntime
             config.CdiDevices.Add(devices.Grant.CdiDevices.Select(device => new CriName { Text = device.Name }));
             var sandboxConfig = await _sandboxes.ConfigOfAsync(pod, cancellationToken);
             var run = new CreateRun { SandboxId = sandbox, Sandbox = sandboxConfig, Config = config };
-            var created = await CreateAsync(run, specification, task.InitFile, cancellationToken);
+            var created = await CreateAsync(run, specification, task.InitFile, root, cancellationToken);
             var id = await RunAsync(created, stem, cancellationToken);
             _runs.Track(stem, id, container, attempt, WithMessage(report, pod), isAdopted: false);
             return new PodInput.Started(container, attempt, _time.GetUtcNow(), image.Digest);
@@ -251,8 +251,9 @@ internal sealed class OciRuntime : IHostRuntime
     }
 
     /// <param name="initFile">See <see cref="TaskMounts.InitFile"/>.</param>
+    /// <param name="root">Null if the image's layers are unknown.</param>
     private async Task<CriName> CreateAsync(
-        CreateRun run, Container container, string? initFile, CancellationToken cancellationToken)
+        CreateRun run, Container container, string? initFile, LayeredRoot? root, CancellationToken cancellationToken)
     {
         if (initFile is not null) run.Config.Command.Insert(0, TaskInit.Path);
         var id = await _cri.CallAsync(_cri.Runtime.CreateContainerAsync, run, cancellationToken);
@@ -265,6 +266,11 @@ internal sealed class OciRuntime : IHostRuntime
             ?? throw new IOException("containerd did not return the container's OCI spec");
         var variables = new Dictionary<string, string>();
         foreach (var pair in process.Texts("env").Select(one => one.Split('=', 2))) variables[pair[0]] = pair[^1];
+
+        // runc adds HOME after reading the spec, and so only to the init's own environment.
+        var uid = process.Number("user", "uid") ?? 0;
+        var user = ContainerUser.Resolve($"{uid}", group: null, root?.ReadText("/etc/passwd"), groups: null);
+        variables.TryAdd("HOME", user.Home);
         TaskInit.Write(initFile, container, [.. process.Texts("args").Skip(1)], variables);
         return id;
     }
