@@ -79,7 +79,7 @@ public static class ForcedCluster
 
         var others = configuration.Members.Where(member => member.Id.Value != found.MemberId)
             .Select(member => new PeerAddress(member.Name, member.PeerAddress)).ToList();
-        var address = peerAddress
+        var address = peerAddress ?? PendingAddressOf(directory)
             ?? configuration.Members.FirstOrDefault(member => member.Id.Value == found.MemberId)?.PeerAddress
                 ?? "127.0.0.1:0";
         var clusterId = Guid.NewGuid();
@@ -102,6 +102,10 @@ public static class ForcedCluster
             clusterId, new MemberId(id.Value), address, (long)last.Value, (long)term.Value, revision.Value, keyCount,
             others, kept);
     }
+
+    // Without a quorum, the log lacks the address at which a moved member already runs (ADR 247).
+    private static string? PendingAddressOf(DiskDirectory directory) =>
+        MovesFile.Read(directory).Own is { IsRecorded: false } move ? move.Address : null;
 }
 
 /// <param name="ClusterId">The ID of the new cluster, which rejects members of the old one.</param>

@@ -158,6 +158,18 @@ public sealed class HostIdentityTests
         await group.UntilAsync("the refusal", () => group[0].Members.Any(one => one.Move == MoveState.Contested));
     }
 
+    [Fact]
+    public async Task A_forced_cluster_has_the_address_of_a_move_that_no_quorum_has_recorded()
+    {
+        await using var group = await HostGroup.StartAsync(1);
+        await group.PutCommittedAsync(await group.LeaderAsync(), "a", "1");
+        await group.StopAsync(0);
+        var address = group.RequestMove(0);
+
+        var forced = ForcedCluster.Create(group.DataDirectory(0), "s0", null, DateTimeOffset.UnixEpoch);
+        Assert.Equal(address, forced.PeerAddress);
+    }
+
     private static async Task<HostGroup> StartAsync()
     {
         var group = await HostGroup.StartAsync(3, options => options with { ElectionTicks = 20 });
