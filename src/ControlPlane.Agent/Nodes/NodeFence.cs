@@ -116,8 +116,10 @@ internal sealed class NodeFence(IResourceClient client, HostAddress address, Tim
 
     private async Task<bool> HasDataAsync(string name, Node? node, CancellationToken cancellationToken)
     {
+        // External volumes may pass to another host once a person asserts that theirs is off (ADR 142).
+        if (node is { IsOutOfService: false, Status.VolumesInUse: [_, ..] }) return true;
+
         // The API knows also the volumes that were created after the disk was copied.
-        if (node?.Status.VolumesInUse is [_, ..]) return true;
         var query = new ListQuery(FieldSelector: $"{PersistentVolume.NodeField}={name}");
         return (await client.ListAsync<PersistentVolume>(query, cancellationToken)).Count > 0;
     }

@@ -77,6 +77,17 @@ public sealed class NodeFenceTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_host_at_another_address_takes_a_node_with_external_volumes_that_is_out_of_service()
+    {
+        await StopAsync(await RegisterAsync("original", Original, hasVolumes: true));
+        _api.Patch(new(Node.Resource, null, "n1"),
+            RuntimeNode.Parse($"spec: {{taints: [{{key: {Node.OutOfServiceTaint}, effect: NoExecute}}]}}"));
+
+        var successor = await RegisterAsync("successor", Other, hasVolumes: false);
+        Assert.Equal(successor.Fence.Instance, Stored.Metadata.Annotations![Node.InstanceAnnotation]);
+    }
+
+    [Fact]
     public async Task A_running_agent_claims_its_node_again_if_the_recorded_one_does_not_respond()
     {
         var host = await RegisterAsync("original", Original, hasVolumes: true);
