@@ -49,13 +49,27 @@ internal static class DamageCases
             stage.Log($"{name} {damage}: {outcome}");
             if (outcome.StartsWith(Wrong, StringComparison.Ordinal)) broken.Add($"{name} {damage}: {outcome}");
             await stage.KillAsync(victim);
-            if (!outcome.StartsWith("refuses", StringComparison.Ordinal)) PreserveIncarnation(directory, kept);
+            if (outcome.StartsWith("refuses", StringComparison.Ordinal)) continue;
+            PreserveIncarnation(directory, kept);
+            await RestartLeaderAsync(stage);
         }
 
         Directory.Delete(directory, recursive: true);
         CopyDirectory(kept, directory);
         stage.Start(victim);
         if (broken.Count > 0) throw new GuaranteeViolationException(string.Join('\n', broken));
+    }
+
+    // A leader that remembers what the victim has acknowledged since the copy would expel it (ADR 247).
+    private static async Task RestartLeaderAsync(CaseContext stage)
+    {
+        var leader = await stage.LeaderAsync();
+        await stage.KillAsync(leader);
+        stage.Start(leader);
+        await stage.LeaderAsync();
+
+        // Once a write commits without the victim, both others have all that its older copy lacks.
+        await stage.FillAsync(1);
     }
 
     // The readers on that member verify what it serves, as part of the history check.
