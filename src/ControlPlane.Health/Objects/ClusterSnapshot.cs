@@ -277,7 +277,11 @@ public sealed class ClusterSnapshot
         var events = _events.ConvertAll(item => (Event)item.View);
         var uids = events.Select(one => one.InvolvedObject.Uid).ToHashSet();
         _withEvents.AddRange(Items.Where(item => uids.Contains(item.Object.Uid)));
-        var homes = _withEvents.ToLookup(item => (string?)item.Object.Uid, item => item.Object.Namespace);
+
+        // An agent's events name its node in place of a UID.
+        var nodes = Nodes.Select(node => (Uid: node.Metadata.Name, Home: (string?)null));
+        var homes = _withEvents.Select(item => (item.Object.Uid, Home: item.Object.Namespace)).Concat(nodes)
+            .ToLookup(one => (string?)one.Uid, one => one.Home);
         return events.FindAll(one => homes[one.InvolvedObject.Uid].DefaultIfEmpty(one.InvolvedObject.Namespace)
             .All(home => string.IsNullOrEmpty(home)
                 ? one.Metadata.Namespace is "default" or "kube-system" : one.Metadata.Namespace == home));

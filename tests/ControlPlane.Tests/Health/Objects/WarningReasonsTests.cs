@@ -101,6 +101,19 @@ public sealed class WarningReasonsTests
             + $"involvedObject: {{uid: {ingress.Uid}}}");
     }
 
+    [Theory]
+    [InlineData("default", "kind: Node", 1)]
+    [InlineData("team", "namespace: team", 0)]
+    public void A_team_cannot_give_a_node_a_problem_by_its_name(string place, string about, int count)
+    {
+        GivenItems items = [];
+        items.Add("Node", "n1", "status: {conditions: [{type: Ready, status: 'True'}]}");
+        items.Add("Event", $"{place}/e", "type: Warning, reason: OrphanedVolumes, "
+            + $"lastTimestamp: '2026-01-01T00:59:00Z', involvedObject: {{uid: n1, {about}}}");
+
+        Assert.Equal(count, new ClusterSnapshot(items, Now).Problems.Length);
+    }
+
     private static List<string> ReasonsIn(string directory, string[] patterns) =>
     [
         .. from path in Repository.Files(directory, ".cs")
