@@ -6,7 +6,9 @@ using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Objects;
 
-/// <summary>Finds the CronJobs and Workflows whose due slot has still not started when the next one arrives.</summary>
+/// <summary>
+/// Finds the CronJobs and Workflows whose due run is rejected, or has still not started when the next slot arrives.
+/// </summary>
 internal static class ScheduleProblems
 {
     // The controllers repeat the warning of a lasting cause at least every ten minutes.
@@ -19,15 +21,17 @@ internal static class ScheduleProblems
         if (workload.Item.View is not (CronJob or Workflow)) return known;
         var last = (workload.Item.View as CronJob)?.Status.LastScheduleTime
             ?? (workload.Item.View as Workflow)?.Status.LastScheduleTime ?? workload.Item.Metadata.CreationTimestamp;
-        if (workload.RunsAfter(last).Take(2).ToList() is not [var due, var next] || next > cluster.Now) return known;
+        if (workload.RunsAfter(last).Take(2).ToList() is not [var due, var next]) return known;
 
         // An old slot alone proves nothing, because missed slots can be skipped on purpose.
-        if ((ActiveRunOf(workload, next) ?? WarningOf(cluster, workload, due)) is not { } cause) return known;
+        var isOverdue = next <= cluster.Now;
+        var activeRun = isOverdue ? ActiveRunOf(workload, next) : null;
+        if ((activeRun ?? WarningOf(cluster, workload, due, isOverdue)) is not { } cause) return known;
         var reason = $"The run of {Timestamps.Format(due)} has not started. {cause.TrimEnd('.')}.";
         if (known is not null) return known with { Reason = $"{known.Reason} {reason}" };
         var key = workload.Item.Key;
         var command = $"kubectl -n {key.Namespace} describe {key.Resource.Kind.Kind.ToLowerInvariant()} {key.Name}";
-        return new(key, ProblemRank.Waiting, "is blocked", reason, null, command, next);
+        return new(key, ProblemRank.Waiting, "is blocked", reason, null, command, isOverdue ? next : due);
     }
 
     private static string? ActiveRunOf(WorkItem workload, DateTimeOffset createdBefore)
@@ -49,14 +53,14 @@ internal static class ScheduleProblems
         return $"Run {run.Metadata.Name} is still active, and the policy is Forbid{detail}";
     }
 
-    private static string? WarningOf(ClusterSnapshot cluster, WorkItem workload, DateTimeOffset due)
+    private static string? WarningOf(ClusterSnapshot cluster, WorkItem workload, DateTimeOffset due, bool isOverdue)
     {
         // A deletion blocks a slot only if it is that of the run to replace.
         var replaces = workload.Item.View
             is CronJob { Spec.ConcurrencyPolicy: "Replace" } or Workflow { Spec.ConcurrencyPolicy: "Replace" };
         var warning = cluster.WarningsAbout(workload.Item.Object.Uid).FirstOrDefault(
             one => one.Reason is "FailedCreate" or ScheduleHold.Reason || (replaces && one.Reason == "FailedDelete"));
-        if (warning is null) return null;
+        if (warning is null || (!isOverdue && warning.Reason != "FailedCreate")) return null;
         var time = ClusterSnapshot.TimeOf(warning);
         return time >= due && cluster.Now - time < WarningAgeMax ? warning.Message : null;
     }
