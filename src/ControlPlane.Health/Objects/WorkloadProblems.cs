@@ -53,7 +53,7 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
         if (current is Job { IsFailed: true } failed) return OfFailedJob(workload, failed, WorstOf(problems).Problem);
         var found = OfPods(workload, problems);
         if (found is { Rank: not ProblemRank.Warning }) return found;
-        return OfFailedCreate(workload) ?? found ?? OfStart(workload);
+        return OfFailedCreate(workload) ?? found ?? OfDeadline(workload) ?? OfStart(workload);
 
         bool BlocksSuccessor(Pod pod) =>
             (current is StatefulSet || jobs?.Exists(job => WaitsFor(job, pod)) == true) && LostSince(pod) is not null;
@@ -186,14 +186,36 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
         return !job.IsFinished && job.Status.Active < Math.Min(job.Spec.Parallelism ?? 1, wanted - done);
     }
 
+    // No pod shows a failure, as when an init container never exits. `apply --wait` fails on the same condition.
+    private static ClusterProblem? OfDeadline(WorkItem workload)
+    {
+        const string What = "has a stalled rollout";
+        if (workload.Item.View is not Deployment { Spec.Paused: not true } deployment) return null;
+        var progress = deployment.Status.Conditions.Find("Progressing");
+        if (progress is not { Reason: "ProgressDeadlineExceeded" }) return null;
+        var unready = workload.PodItems.FirstOrDefault(pod => pod.IsUnready && pod.Pod!.IsAlive)?.Pod;
+        if (unready is null) return null;
+        var reason = $"It has exceeded its progress deadline. {InitOf(unready)}".TrimEnd();
+        var since = progress.LastTransitionTime ?? deployment.Metadata.CreationTimestamp;
+        var stall = new PodProblem(What, reason, null, $"describe pod {unready.Metadata.Name}", since);
+        return New(workload, RankOf(workload, What), stall);
+    }
+
+    // A sidecar keeps running, and is ready.
+    private static string? InitOf(Pod pod)
+    {
+        var init = pod.Status.InitContainerStatuses.FirstOrDefault(one => one.State.Running is not null && !one.Ready);
+        return init is null ? null : $"Its init container {init.Name} is still running.";
+    }
+
     // Nothing has gone wrong yet, but nothing serves either.
     private static ClusterProblem? OfStart(WorkItem workload)
     {
         if (workload.Item.View is not (Deployment or StatefulSet) || ReadyCountOf(workload) > 0) return null;
         if (workload.PodItems.FirstOrDefault(pod => pod.IsUnready && pod.Pod!.IsAlive) is not { } first) return null;
         var since = first.Metadata.CreationTimestamp;
-        var start = new PodProblem(
-            PodProblem.Starting, "It has no ready pod yet.", null, $"describe pod {first.Key.Name}", since);
+        var reason = $"It has no ready pod yet. {InitOf(first.Pod!)}".TrimEnd();
+        var start = new PodProblem(PodProblem.Starting, reason, null, $"describe pod {first.Key.Name}", since);
         return New(workload, ProblemRank.Warning, start).AsNotice();
     }
 
