@@ -29,6 +29,7 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
     {
         // Its children get their own cards.
         if (workload.Item.View is CustomView custom) return CustomProblems.Of(custom, cluster.Now);
+        if (OfUnplaced(workload) is { } unplaced) return unplaced;
         var (current, jobs) = CurrentRunOf(workload);
         if (current is Job { IsComplete: true }) return null;
         var items = workload.PodItems.Where(IsSuspect);
@@ -206,6 +207,18 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
     {
         var init = pod.Status.InitContainerStatuses.FirstOrDefault(one => one.State.Running is not null && !one.Ready);
         return init is null ? null : $"Its init container {init.Name} is still running.";
+    }
+
+    // It may be meant for nodes that join later.
+    private static ClusterProblem? OfUnplaced(WorkItem workload)
+    {
+        var item = workload.Item;
+        if (item.View is not DaemonSet { Status: { DesiredNumberScheduled: 0, ObservedGeneration: > 0 } }) return null;
+        if (!workload.PodItems.IsEmpty) return null;
+        const string Reason = "No node matches its nodeSelector, node affinity and tolerations.";
+        var problem = new ClusterProblem(item.Key, ProblemRank.Warning, "runs on no node", Reason, null,
+            NextSteps.Describe(item.Key), item.Metadata.CreationTimestamp);
+        return problem.AsNotice();
     }
 
     // Nothing has gone wrong yet, but nothing serves either.

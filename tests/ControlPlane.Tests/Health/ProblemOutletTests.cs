@@ -44,6 +44,8 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
             items.Add("Job", "ns/j", "status: {conditions: [{type: Failed, status: 'True', message: no more tries}]}")),
         ["quota"] = new(Team, "exceeded quota", items => items.Add("Deployment", "ns/d",
             "status: {conditions: [{type: ReplicaFailure, status: 'True', message: exceeded quota}]}")),
+        ["unplaced"] = new(Team, "No node matches", items =>
+            items.Add("DaemonSet", "ns/d", "status: {observedGeneration: 1, desiredNumberScheduled: 0}")),
         [nameof(CustomProblems)] = new(Team, "NoDisk", items =>
             items.Add("ConfigMap", "ns/c", "status: {conditions: [{type: Ready, status: 'False', reason: NoDisk}]}")),
         ["node"] = new(Admin, "no heartbeat", items =>
