@@ -49,7 +49,10 @@ internal static class ProblemDetector
             .. SpreadProblems.Of(cluster).ExceptBy(KeysOf(ofWorkloads), one => one.About),
             .. AutoscalerProblems.Of(cluster),
         ];
-        problems = OnePerObject([.. problems, .. WarningProblems.Of(cluster), .. PortProblems.Of(cluster)]);
+        problems = OnePerObject(
+        [
+            .. problems, .. WarningProblems.Of(cluster), .. DeletionProblems.Of(cluster), .. PortProblems.Of(cluster),
+        ]);
         return
         [
             .. AppProblems.Attribute(problems, cluster)

@@ -46,6 +46,11 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
             "status: {conditions: [{type: ReplicaFailure, status: 'True', message: exceeded quota}]}")),
         ["unplaced"] = new(Team, "No node matches", items =>
             items.Add("DaemonSet", "ns/d", "status: {observedGeneration: 1, desiredNumberScheduled: 0}")),
+        [nameof(DeletionProblems)] = new(Team, "a.test/cleanup", items => items.Add(
+            "Ingress", "ns/i", "spec: {}", $"finalizers: [a.test/cleanup], deletionTimestamp: '{GivenItems.Created}'")),
+        ["terminating"] = new(Admin, "finalizers remain", items => items.Add("Namespace", "old",
+            "status: {conditions: [{type: NamespaceFinalizersRemaining, status: 'True', message: finalizers remain}]}",
+            $"deletionTimestamp: '{GivenItems.Created}'")),
         [nameof(CustomProblems)] = new(Team, "NoDisk", items =>
             items.Add("ConfigMap", "ns/c", "status: {conditions: [{type: Ready, status: 'False', reason: NoDisk}]}")),
         ["node"] = new(Admin, "no heartbeat", items =>
