@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
@@ -38,6 +39,13 @@ internal sealed class KnownServerViews(ClientConfig admin)
 
     public static string HostOf(string peerAddress) => new Uri($"tcp://{peerAddress}").Host;
 
+    /// <summary>Returns the first URL that accepts a TCP connection, or null. It needs no credentials.</summary>
+    public static async Task<Uri?> FindListeningAsync(IEnumerable<Uri> urls, CancellationToken stop)
+    {
+        var listening = await Task.WhenAll(urls.Select(url => TryConnectAsync(url, stop)));
+        return listening.OfType<Uri>().FirstOrDefault();
+    }
+
     public Cluster Connect(IEnumerable<Uri> urls) => new(admin with { Servers = [.. urls] }, null, Silent);
 
     /// <summary>Returns the views of the servers that respond.</summary>
@@ -65,6 +73,23 @@ internal sealed class KnownServerViews(ClientConfig admin)
             return new ServerView(url, await MemberApi.ListAsync(cluster, Silent, withBlobs: false, timeout.Token));
         }
         catch (Exception down) when (down is IOException or ApiException or OperationCanceledException)
+        {
+            stop.ThrowIfCancellationRequested();
+            return null;
+        }
+    }
+
+    private static async Task<Uri?> TryConnectAsync(Uri url, CancellationToken stop)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        timeout.CancelAfter(Timeout);
+        using var client = new TcpClient();
+        try
+        {
+            await client.ConnectAsync(url.IdnHost, url.Port, timeout.Token);
+            return url;
+        }
+        catch (Exception down) when (down is SocketException or OperationCanceledException)
         {
             stop.ThrowIfCancellationRequested();
             return null;

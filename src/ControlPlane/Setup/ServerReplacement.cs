@@ -83,9 +83,12 @@ internal sealed class ServerReplacement(
         var views = admin is null ? [] : await Servers.ReadAsync(urls, stop);
         var works = views.Exists(view => view.Url == host.ApiUrl && view.Leader is not null);
         if (works && restore.Backup == host.Backup) return host;
-        if (views.Find(view => view.Url != host.ApiUrl || works) is { } running)
+        var running = admin is null
+            ? await KnownServerViews.FindListeningAsync(OtherUrls, stop)
+            : views.Find(view => view.Url != host.ApiUrl || works)?.Url;
+        if (running is not null)
         {
-            throw new UserException($"nothing was changed, because the server at {running.Url.Host} is running, and a "
+            throw new UserException($"nothing was changed, because the server at {running.Host} is running, and a "
                 + "restore creates a second cluster. Omit --restore or, to discard what it has, stop every server");
         }
 
