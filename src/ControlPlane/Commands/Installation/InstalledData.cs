@@ -59,7 +59,8 @@ internal sealed class InstalledData(string path) : IDisposable
     /// <returns>The names of the entries that remain.</returns>
     public List<string> Delete()
     {
-        string[] entries = [.. IsAgent(path) ? AgentEntries : [], .. IsServer ? ServerEntries : []];
+        string[] serverEntries = IsServer ? [.. ReplacedEntries(), .. ServerEntries] : [];
+        string[] entries = [.. IsAgent(path) ? AgentEntries : [], .. serverEntries];
         foreach (var entry in entries) AgentCleanup.Delete(Path.Combine(path, entry));
         List<string> rest = [.. new DirectoryInfo(path).GetFileSystemInfos().Select(entry => entry.Name).Order()];
         if (rest is not ([] or [".gitignore"])) return rest;
@@ -77,6 +78,10 @@ internal sealed class InstalledData(string path) : IDisposable
     }
 
     public void Dispose() => _locks.ForEach(file => file.Dispose());
+
+    // What `setup --replace-server` has set aside: old stores and, after a restore, the CA keys.
+    private List<string> ReplacedEntries() =>
+        [.. new DirectoryInfo(path).GetDirectories("replaced-????????-??????-???").Select(entry => entry.Name)];
 
     private static bool IsAgent(string directory) => (directory == SetupState.AgentDirectory && SetupState.Exists)
         || File.Exists(Path.Combine(directory, "agent-id"));
