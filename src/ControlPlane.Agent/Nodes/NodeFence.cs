@@ -92,10 +92,15 @@ internal sealed class NodeFence(IResourceClient client, HostAddress address, Tim
             if (otherCount <= 0) return owner != Instance;
         }
 
-        var reason = DescribeDuplicate(node);
+        throw GiveUpNode(DescribeDuplicate(node));
+    }
+
+    /// <summary>Closes the fence, completes <see cref="WhenLost"/>, and returns the exception to throw.</summary>
+    public NodeFencedException GiveUpNode(string reason)
+    {
         _isRejected = true;
         _lost.TrySetResult(reason);
-        throw new NodeFencedException(reason);
+        return new NodeFencedException(reason);
     }
 
     private static string? AnnotationOf(Node? node, string name) => node?.Metadata.Annotations?.GetValueOrDefault(name);

@@ -385,6 +385,16 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         var isReclaimed = _options.Fence is { } fence && await fence.MustClaimAgainAsync(node, cancellationToken);
         if (isReclaimed)
         {
+            try
+            {
+                // One missed ping does not show that a successor with another agent ID is gone.
+                await _ownership.EnsureNoLiveOwnerAsync(node, _options.AgentId, cancellationToken);
+            }
+            catch (NodeNameTakenException taken)
+            {
+                throw _options.Fence!.GiveUpNode(taken.Message);
+            }
+
             var patch = NodeDocument.OwnershipPatch(managed.Identity, _options.AgentId, stored.ResourceVersion);
             _options.Fence!.AddClaim(patch.Object("metadata", "annotations")!, isPatch: true);
             await _client.MergePatchAsync(KeyOf(managed), patch, cancellationToken);

@@ -99,6 +99,17 @@ public sealed class NodeFenceTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_running_agent_yields_to_a_successor_that_has_volumes_and_misses_a_ping()
+    {
+        var host = await RegisterAsync("original", Original, hasVolumes: true);
+        var claim = $"{Node.AgentAnnotation}: agent-2, {Node.InstanceAnnotation}: successor";
+        _api.Patch(new(Node.Resource, null, "n1"), RuntimeNode.Parse($"metadata: {{annotations: {{{claim}}}}}"));
+
+        Assert.Contains("is in use by another agent", await host.Fence.WhenLost.OrTimeoutAsync());
+        Assert.Equal("agent-2", Stored.Metadata.Annotations![Node.AgentAnnotation]);
+    }
+
+    [Fact]
     [Trait("FeatureOn", "lost-address")]
     public async Task A_node_is_not_ready_while_its_host_lacks_the_address()
     {
