@@ -116,7 +116,9 @@ internal sealed class NodeFence(IResourceClient client, HostAddress address, Tim
         if (!(lacksAddress || isElsewhere) || !await HasDataAsync(name, node, cancellationToken)) return null;
         return $"node {name} has volumes and the address {held ?? address.Value}, but its agent has started on a host "
             + $"at {address.Actual}, and runs no pod there. If the host was renumbered, run on it: controlplane setup "
-            + $"--node-ip {address.Actual}. If it is a copy, run on it: controlplane setup --new-host";
+            + $"--node-ip {address.Actual}. If it is a copy, run on it: controlplane setup --new-host. If it was "
+            + $"renumbered and its agent is run by hand, start that with --node-ip {address.Actual}, and run: "
+            + $"kubectl annotate node {name} {Node.HeldAddressAnnotation}-";
     }
 
     private async Task<bool> HasDataAsync(string name, Node? node, CancellationToken cancellationToken)

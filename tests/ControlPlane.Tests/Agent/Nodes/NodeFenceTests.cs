@@ -110,6 +110,22 @@ public sealed class NodeFenceTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_moved_agent_is_accepted_after_a_restore_once_the_annotation_in_its_error_is_removed()
+    {
+        await StopAsync(await RegisterAsync("original", Original, hasVolumes: true));
+        Directory.CreateDirectory(_scratch["moved"]);
+        File.WriteAllText(_scratch["moved/held-address"], Other);
+        var moved = Start("moved", Other, isOnLink: true, hasVolumes: true);
+        await Eventually.UntilAsync(() => _api.All<Event>().Count > 0, () => "a warning");
+        Assert.Contains($"kubectl annotate node n1 {Node.HeldAddressAnnotation}-", _api.All<Event>()[0].Message);
+
+        _api.Patch(new(Node.Resource, null, "n1"),
+            RuntimeNode.Parse($"metadata: {{annotations: {{{Node.HeldAddressAnnotation}: null}}}}"));
+        await moved.Updater.WhenRegistered.OrTimeoutAsync();
+        Assert.Equal(Other, Stored.InternalAddress);
+    }
+
+    [Fact]
     [Trait("FeatureOn", "lost-address")]
     public async Task A_node_is_not_ready_while_its_host_lacks_the_address()
     {
