@@ -164,8 +164,12 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         var changes = DirectoryOf(pod).TaskChanges;
         if (!Directory.Exists(changes)) return null;
         var needsSpace = superseded is not null && ResultFiles.SizeOf(changes) > FreeForChanges(@namespace);
-        if (needsSpace) Delete(@namespace, superseded!);
         var freeBytes = FreeForChanges(@namespace);
+        if (superseded is not null && _sizes.TryGetValue((@namespace, superseded), out var usage))
+        {
+            freeBytes += usage.Value.ChangesBytes;
+        }
+
         var note = ResultFiles.Trim(changes, freeBytes) is not { } names ? null
             : $"{names} did not fit into the {ByteSize.Format(freeBytes)} that the namespace has left on the node; "
                 + "run `controlplane job delete` for old jobs, or write large files to a volume";
@@ -173,8 +177,14 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         if (!Directory.EnumerateFileSystemEntries(changes).Any()) return null;
         AtomicFile.PublishDirectory(changes, PathOf(@namespace, result) + ChangesSuffix);
         Register(@namespace, result);
+
+        // Only a complete run replaces an earlier one, which may have the only checkpoint.
+        if (needsSpace && note is null) Delete(@namespace, superseded!);
         return note;
     }
+
+    private bool IsTrimmed(string @namespace, TaskResult result) =>
+        File.Exists(Path.Combine(PathOf(@namespace, result) + ChangesSuffix, TaskResult.NoteFile));
 
     private long FreeForChanges(string @namespace)
     {
@@ -183,11 +193,12 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         return (long)Math.Max(0, Math.Min(limitBytes - own, ((double)limitBytes * SharesMax) - all));
     }
 
-    // Newest first.
+    // Complete runs first, and then newest first.
     private List<TaskResult> EarlierRunsOf(string @namespace, TaskResult last) =>
     [
         .. Stored(@namespace).Where(one => one.JobUid == last.JobUid && one.Index == last.Index)
-            .Where(one => one.CreatedSeconds < last.CreatedSeconds).OrderByDescending(one => one.CreatedSeconds),
+            .Where(one => one.CreatedSeconds < last.CreatedSeconds)
+            .OrderBy(one => IsTrimmed(@namespace, one)).ThenByDescending(one => one.CreatedSeconds),
     ];
 
     private PodDirectory DirectoryOf(Pod pod) => new(data, pod.Metadata.Uid);
