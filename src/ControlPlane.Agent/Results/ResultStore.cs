@@ -91,12 +91,13 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         if (Describe(pod) is not { } own) return null;
         var @namespace = pod.Metadata.Namespace!;
 
-        // A task must not wait for the files that it resumes from.
+        // A task that resumes needs space for its changes too, but must not wait for the files that it resumes from.
         var source = TaskSource.ResumedBy(pod.Metadata);
         var others = _sizes.Where(entry => source is null || entry.Key.Result.Index != own.Index
             || (entry.Key.Result.JobUid != own.JobUid && $"{entry.Key.Result.JobUid}" != source.Uid));
-        var used = others.GroupBy(entry => entry.Key.Namespace, entry => entry.Value.Value.OutputBytes)
-            .ToDictionary(sizes => sizes.Key, sizes => sizes.Sum());
+        var used = others.GroupBy(entry => entry.Key.Namespace, entry => entry.Value.Value)
+            .ToDictionary(sizes => sizes.Key, sizes => Math.Max(
+                sizes.Sum(size => size.OutputBytes), source is null ? 0L : sizes.Sum(size => size.ChangesBytes)));
         if (used.GetValueOrDefault(@namespace) >= limitBytes)
         {
             return new(JobMarkers.NoSpaceReason, "the namespace's results have reached this node's limit of "
@@ -164,15 +165,14 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         var changes = DirectoryOf(pod).TaskChanges;
         if (!Directory.Exists(changes)) return null;
         var needsSpace = superseded is not null && ResultFiles.SizeOf(changes) > FreeForChanges(@namespace);
-        var freeBytes = FreeForChanges(@namespace);
-        if (superseded is not null && _sizes.TryGetValue((@namespace, superseded), out var usage))
-        {
-            freeBytes += usage.Value.ChangesBytes;
-        }
 
+        // Other jobs must not displace a checkpoint. CheckSpace bounds the excess, as it does for output.
+        var resumes = TaskSource.ResumedBy(pod.Metadata) is not null;
+        var freeBytes = resumes ? limitBytes : FreeForChanges(@namespace);
+        var remedy = resumes ? "ask for a larger --job-results-size" : "run `controlplane job delete` for old jobs";
         var note = ResultFiles.Trim(changes, freeBytes) is not { } names ? null
             : $"{names} did not fit into the {ByteSize.Format(freeBytes)} that the namespace has left on the node; "
-                + "run `controlplane job delete` for old jobs, or write large files to a volume";
+                + $"{remedy}, or write large files to a volume";
         if (note is not null) File.WriteAllText(Path.Combine(changes, TaskResult.NoteFile), note);
         if (!Directory.EnumerateFileSystemEntries(changes).Any()) return null;
         AtomicFile.PublishDirectory(changes, PathOf(@namespace, result) + ChangesSuffix);
@@ -189,7 +189,8 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
     private long FreeForChanges(string @namespace)
     {
         var own = _sizes.Where(entry => entry.Key.Namespace == @namespace).Sum(one => one.Value.Value.ChangesBytes);
-        var all = _sizes.Values.Sum(size => size.Value.ChangesBytes);
+        var all = _sizes.GroupBy(entry => entry.Key.Namespace, entry => entry.Value.Value.ChangesBytes)
+            .Sum(sizes => Math.Min(sizes.Sum(), limitBytes));
         return (long)Math.Max(0, Math.Min(limitBytes - own, ((double)limitBytes * SharesMax) - all));
     }
 
