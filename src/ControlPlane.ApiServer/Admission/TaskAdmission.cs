@@ -21,8 +21,9 @@ internal sealed class TaskAdmission(IAuthorizer authorizer) : AdmissionPlugin
     public static (int Level, string Cause) RequiredLevel(JsonObject document, ResourceDescriptor resource) =>
         (PodsIn(document, resource).Any(one => ReadsResults(one.Pod)) ? Level : 0, "a task that resumes or has inputs");
 
-    public override bool Handles(in AdmissionTarget target) =>
-        target.WritesObject && (target.Resource == Pod.Resource || WorkloadTemplates.ExistIn(target.Resource));
+    public override bool Handles(in AdmissionTarget target) => target.Resource == Pod.Resource
+        ? target.WritesObject || target.Subresource == EphemeralContainerRules.Subresource
+        : target.WritesObject && WorkloadTemplates.ExistIn(target.Resource);
 
     public override void Mutate(AdmissionRequest request)
     {

@@ -43,6 +43,12 @@ public sealed class TaskAdmissionTests
         Assert.Throws<ApiException>(() => Validate(Pod.Resource, changed, created));
         Validate(Pod.Resource, created, created);
 
+        var debugging = new AdmissionTarget(Pod.Resource, "ephemeralcontainers", AdmissionOperation.Update);
+        var debugged = created.DeepClone().AsObject();
+        debugged["spec"]!["ephemeralContainers"] = JsonNode.Parse("""[{"name": "debug", "image": "i"}]""");
+        Assert.True(admission.Handles(debugging));
+        Assert.Throws<ApiException>(() => Validate(Pod.Resource, debugged, created));
+
         string Reader(string text) => $"metadata: {{annotations: {{{annotation}: '{text}'}}}}, "
             + $"spec: {{{Containers}, volumes: [{{name: in, emptyDir: {{}}}}]}}";
 
