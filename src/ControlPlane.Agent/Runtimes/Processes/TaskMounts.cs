@@ -12,7 +12,7 @@ namespace ControlPlane.Agent.Runtimes.Processes;
 
 /// <summary>
 /// The mounts that either runtime adds to the container of a task or an app (ADR 246). One that this host cannot
-/// provide draws a warning, and the container starts without it.
+/// provide draws a warning, and the container starts without it, unless a task needs it to resume.
 /// </summary>
 /// <param name="stem">See <see cref="ContainerRun"/>.</param>
 internal sealed class TaskMounts(
@@ -115,6 +115,12 @@ internal sealed class TaskMounts(
         }
         catch (IOException failure) when (failure.HResult != FileSyscalls.ErrNoSpace)
         {
+            if (TaskSource.ResumedBy(pod.Metadata) is not null)
+            {
+                throw new CannotRunException($"this node cannot keep or restore the files in {path}, which --resume "
+                    + $"needs ({failure.Message}); run the job on another node, or without --resume");
+            }
+
             Warn($"the files in {path} are not kept on this node ({failure.Message}); write to $OUTPUT_DIR");
             return null;
         }
