@@ -1,5 +1,6 @@
 using System.Formats.Tar;
 using System.Text.Json;
+using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Results;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
@@ -181,6 +182,46 @@ public sealed class JobTests : IDisposable
         time.Advance(TimeSpan.FromSeconds(1));
         store.Delete("team", Assert.Single(store.Expired()).Result);
         Assert.Null(store.CheckSpace(pod));
+    }
+
+    [Fact]
+    public void A_checkpoint_survives_other_jobs_files_and_later_runs_that_exceed_the_limit()
+    {
+        var store = new ResultStore(_scratch.DirectoryPath, limitBytes: 1_000_000, new FakeTimeProvider());
+        var job = $"{Guid.NewGuid()}";
+        _ = Finish(TaskOf($"{Guid.NewGuid()}", minute: 0, resumes: false), 800_000);
+        var complete = TaskOf(job, minute: 1, resumes: true);
+        Assert.Null(Finish(complete, 500_000));
+        Assert.NotNull(Finish(TaskOf(job, minute: 2, resumes: true), 2_000_000));
+        Assert.NotNull(Finish(TaskOf(job, minute: 3, resumes: true), 2_000_000));
+        Assert.Contains(store.Stored("team"), result => $"{result.PodUid}" == complete.Metadata.Uid);
+
+        Assert.Null(store.CheckSpace(TaskOf(job, minute: 4, resumes: true)));
+        Assert.Null(store.CheckSpace(TaskOf($"{Guid.NewGuid()}", minute: 4, resumes: false)));
+        Assert.NotNull(store.CheckSpace(TaskOf($"{Guid.NewGuid()}", minute: 4, resumes: true)));
+
+        string? Finish(Pod pod, int sizeBytes)
+        {
+            var directory = new PodDirectory(_scratch.DirectoryPath, pod.Metadata.Uid);
+            Directory.CreateDirectory(store.OutputOf(pod)!);
+            Directory.CreateDirectory(directory.TaskChanges);
+            _ = directory.PrepareRun("main", 0);
+            File.WriteAllText(Path.Combine(directory.TaskChanges, "model"), new string('1', sizeBytes));
+            return store.Add(pod, hasSucceeded: false);
+        }
+
+        static Pod TaskOf(string owner, int minute, bool resumes)
+        {
+            var pod = PodOf(owner, 0, "spec: {volumes: [{name: output, emptyDir: {}}]}");
+            var annotations = pod.Metadata.Annotations!;
+            var metadata = pod.Metadata with
+            {
+                Uid = $"{Guid.NewGuid()}",
+                CreationTimestamp = DateTimeOffset.UnixEpoch.AddMinutes(minute),
+                Annotations = resumes ? annotations.SetItem(TaskSource.Resume, $"train@{owner}") : annotations,
+            };
+            return pod with { Metadata = metadata };
+        }
     }
 
     [Theory]
