@@ -81,8 +81,8 @@ internal static class IdentityResolver
         {
             return await QueryAsync(existing, peers, diskId, null, cancellationToken);
         }
-        catch (UnusableDataDirectoryException failure) when (failure.InnerException is not RejectedException
-            { IsFinal: true })
+        catch (UnusableDataDirectoryException failure) when (
+            failure.InnerException is not RejectedException { IsFinal: true })
         {
             throw new UnusableDataDirectoryException(
                 $"{loss}, and {failure.Message}. {ReplacementAdvice.For(options.Name)}", failure);

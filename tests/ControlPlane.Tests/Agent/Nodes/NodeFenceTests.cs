@@ -190,9 +190,15 @@ public sealed class NodeFenceTests : IAsyncDisposable
             PingAsync = (_, _) => Task.FromResult(LiveInstances()),
         };
         var identity = new NodeIdentity("n1", address, NodeCapacity.SimulatedDefault, new(),
-            ImmutableDictionary<string, string>.Empty) { VolumesInUse = () => hasVolumes ? ["disk"] : [] };
+            ImmutableDictionary<string, string>.Empty)
+        {
+            VolumesInUse = () => hasVolumes ? ["disk"] : [],
+        };
         var options = new NodeStatusUpdaterOptions("agent-1", TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5),
-            NullLogger.Instance, Random.Shared) { Fence = host.Fence };
+            NullLogger.Instance, Random.Shared)
+        {
+            Fence = host.Fence,
+        };
         host.Updater = new NodeStatusUpdater(_api, TimeProvider.System, options, [identity], () => default, _ => { });
         lock (_running) _running.Add(host);
         host.Updater.Start();
