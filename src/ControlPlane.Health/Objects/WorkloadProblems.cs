@@ -19,6 +19,9 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
     // Rejected pod creates are reported only by events, and older ones have probably been resolved.
     private static readonly TimeSpan FailedCreateAgeMax = TimeSpan.FromMinutes(20);
 
+    // An init container may migrate or copy data, but nothing serves meanwhile.
+    private static readonly TimeSpan InitTimeMax = TimeSpan.FromMinutes(30);
+
     // The first few backoffs take less.
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMinutes(5);
 
@@ -221,15 +224,20 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
         return problem.AsNotice();
     }
 
-    // Nothing has gone wrong yet, but nothing serves either.
-    private static ClusterProblem? OfStart(WorkItem workload)
+    // No pod shows a failure, but none serves either. That is a start only for a while.
+    private ClusterProblem? OfStart(WorkItem workload)
     {
-        if (workload.Item.View is not (Deployment or StatefulSet) || ReadyCountOf(workload) > 0) return null;
-        if (workload.PodItems.FirstOrDefault(pod => pod.IsUnready && pod.Pod!.IsAlive) is not { } first) return null;
-        var since = first.Metadata.CreationTimestamp;
-        var reason = $"It has no ready pod yet. {InitOf(first.Pod!)}".TrimEnd();
-        var start = new PodProblem(PodProblem.Starting, reason, null, $"describe pod {first.Key.Name}", since);
-        return New(workload, ProblemRank.Warning, start).AsNotice();
+        if (workload.Item.View is not (Deployment or StatefulSet or DaemonSet)) return null;
+        if (ReadyCountOf(workload) > 0) return null;
+        var unready = workload.PodItems.Where(item => item.IsUnready).Select(item => item.Pod!);
+        if (unready.FirstOrDefault(pod => pod.IsAlive && LostSince(pod) is null) is not { } first) return null;
+        var since = first.Status.Conditions.Find("Ready")?.LastTransitionTime ?? first.Metadata.CreationTimestamp;
+        var reason = $"It has no ready pod yet. {InitOf(first)}".TrimEnd();
+        var start = new PodProblem(PodProblem.Starting, reason, null, $"describe pod {first.Metadata.Name}", since);
+        var isStuck = InitOf(first) is not null && cluster.Now - since >= InitTimeMax;
+        return isStuck
+            ? New(workload, ProblemRank.ServiceDown, start with { What = "is stuck starting" })
+            : New(workload, ProblemRank.Warning, start).AsNotice();
     }
 
     private static ProblemRank RankOf(WorkItem workload, string what)

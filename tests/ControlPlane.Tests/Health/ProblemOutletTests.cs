@@ -123,6 +123,21 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
         }),
         [nameof(ServerProblems)] = new(Admin, "does not respond at s2:7000", _ => { },
             [ServerProblems.OfMember("s2", "s2:7000", Now, isDiskFull: false, Now)!]),
+        ["endless init"] = new(Team, "init container wait is still running", items =>
+        {
+            var set = items.Add("StatefulSet", "ns/db", "spec: {replicas: 1}");
+            items.Add("Pod", "ns/db-0", "status: {initContainerStatuses: [{name: wait, state: {running: {}}}]}",
+                GivenItems.OwnedBy(set));
+        }),
+        ["lost address"] = new(Admin, "no longer has 10.0.0.2", items => items.Add("Node", "n2", "status: {conditions: "
+            + "[{type: Ready, status: 'False', reason: AddressLost, message: the host no longer has 10.0.0.2}]}")),
+        ["pod network"] = OfSurvey(
+            "does not reach n2", GivenSurvey.With("controlplane_peer_reachable{address=\"10.244.2.0\"} 0")),
+        ["stalled voter"] = OfSurvey(
+            "its log does not advance", SurveyOf([GivenSurvey.Member with { State = "stalled" }])),
+        ["two voters"] = OfSurvey("2 servers", SurveyOf([GivenSurvey.Member, GivenSurvey.Member with { Name = "t" }])),
+        ["credential"] = OfSurvey("expires in 3 days", SurveyOf([GivenSurvey.Member], new SurveyedCredential(
+            "ci/ns/a", "the CI credential", "renew", GivenSurvey.Now.AddYears(-1), GivenSurvey.Now.AddDays(3)))),
         ["survey"] = new(Admin, "NOSPACE", _ => { },
             SurveyRules.ReportOf(GivenSurvey.With("controlplane_store_alarms 1")).Problems),
     };
@@ -138,6 +153,11 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
     public async Task Status_the_hub_and_the_overview_show_the_same_cause_and_another_team_sees_none(string kind)
     {
         var (reader, cause, add, unwatched) = Cases[kind];
+        if (Cases[kind].Survey is { } survey)
+        {
+            Assert.Contains(SurveyRules.FindingsOf(survey), finding => finding.Problem.Contains(cause));
+        }
+
         Show(add, unwatched);
 
         var problem = Assert.Single(await FromHubAsync(reader));
@@ -216,6 +236,15 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
         Assert.DoesNotMatch("\u001b|\nforged", output);
     }
 
+    private static Case OfSurvey(string cause, ClusterSurvey survey) =>
+        new(Admin, cause, _ => { }, SurveyRules.ReportOf(survey).Problems) { Survey = survey };
+
+    private static ClusterSurvey SurveyOf(SurveyedMember[] members, params SurveyedCredential[] credentials) =>
+        new(members, [new Surveyed("server s", GivenSurvey.Page(GivenSurvey.Healthy))], [], GivenSurvey.Now)
+        {
+            Credentials = credentials,
+        };
+
     private static void AddWaitingPod(GivenItems items, string message) => items.Add("Pod", "ns/p",
         "status: {containerStatuses: [{name: c, state: {waiting: {reason: ErrImagePull, message: " + message + "}}}]}");
 
@@ -258,7 +287,11 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
     }
 
     private sealed record Case(
-        string Reader, string Cause, Action<GivenItems> Add, IReadOnlyList<ClusterProblem>? Unwatched = null);
+        string Reader, string Cause, Action<GivenItems> Add, IReadOnlyList<ClusterProblem>? Unwatched = null)
+    {
+        /// <summary>What <c>doctor</c> reads, for a fault of the hosts.</summary>
+        public ClusterSurvey? Survey { get; init; }
+    }
 
     public sealed class Outlets : IAsyncLifetime
     {
