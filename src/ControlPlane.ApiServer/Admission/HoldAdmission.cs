@@ -14,6 +14,9 @@ namespace ControlPlane.ApiServer.Admission;
 /// <summary>Enforces the <see cref="ClusterHold"/>, and keeps any request from creating one.</summary>
 internal sealed class HoldAdmission : AdmissionPlugin
 {
+    // Every write of a pod looks it up several times.
+    private static readonly byte[] StoreKey = ObjectKeys.Of(ClusterHold.Key);
+
     public override bool Handles(in AdmissionTarget target) => (target.Resource.Group, target.Resource.Plural) switch
     {
         ("", "pods") => target.WritesObject,
@@ -58,8 +61,7 @@ internal sealed class HoldAdmission : AdmissionPlugin
     public override void Commit(AdmissionRequest request)
     {
         if (request.Resource != Pod.Resource || !request.Target.CreatesObject || Find(request.View) is null) return;
-        var key = ClusterHold.Key;
-        request.Include(Replacement.Unchanged(request.View.Find(key.Resource, key.Namespace, key.Name)!));
+        request.Include(Replacement.Unchanged(request.View.Get(StoreKey)!));
     }
 
     private static void CheckRecord(AdmissionRequest request)
@@ -89,8 +91,7 @@ internal sealed class HoldAdmission : AdmissionPlugin
 
     private static JsonObject? Find(StoreView view)
     {
-        var key = ClusterHold.Key;
-        if (view.Find(key.Resource, key.Namespace, key.Name) is not { } record) return null;
+        if (view.Get(StoreKey) is not { } record) return null;
         var document = StoredObjects.ToDocument(record);
         return ClusterHold.IsIn(document) ? document : null;
     }

@@ -30,6 +30,11 @@ internal sealed class TaskAdmission(IAuthorizer authorizer) : AdmissionPlugin
         var isPod = request.Resource == Pod.Resource;
         if (isPod && request.OldObject is not null) return;
         if (isPod) SetLostAfter(request);
+        if (!isPod || ReadsResults(request.Object!)) PinSources(request);
+    }
+
+    private static void PinSources(AdmissionRequest request)
+    {
         foreach (var (path, pod) in PodsIn(request.Object, request.Resource))
         {
             if (pod.Object("metadata", "annotations") is not { } annotations) continue;
@@ -53,6 +58,13 @@ internal sealed class TaskAdmission(IAuthorizer authorizer) : AdmissionPlugin
 
     // Also for a change of an existing object, whose new command or image would read the files.
     public override void Validate(AdmissionRequest request)
+    {
+        // Most pods end here, without an allocation.
+        if (request.Resource == Pod.Resource && (request.Object is null || !ReadsResults(request.Object))) return;
+        RequireRightToFetch(request);
+    }
+
+    private void RequireRightToFetch(AdmissionRequest request)
     {
         var readers = PodsIn(request.Object, request.Resource).Where(one => ReadsResults(one.Pod)).ToList();
         if (readers.Count == 0) return;
