@@ -85,7 +85,7 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
         await Hosts.OkAsync(2, "nft 'add table inet cut; "
             + "add chain inet cut in { type filter hook input priority -9; }; "
             + "add rule inet cut in udp dport 4789 drop'");
-        var status = await Hosts.OkAsync(1, $"{Admin}controlplane status --check; echo exit $?");
+        var status = await Hosts.OkAsync(1, $"{Admin}controlplane status --check || echo exit $?");
         Assert.Matches("(?s)outage: node host-1 does not reach host-2 on the pod network.*exit 1", status);
         await Hosts.OkAsync(2, "nft delete table inet cut");
     }
