@@ -10,7 +10,8 @@ public sealed partial class BackupDrillTests
     private const string Directories = "find worker-*/volumes -mindepth 1 -maxdepth 1 -type d -printf '%H '";
 
     // A lease blocks the reader's open call. While it waits for one file, the other is closed and can be leased again,
-    // so both shrink in every attempt of a backup.
+    // so both shrink in every attempt of a backup. Their size must not be that of a SQLite database, or they are opened
+    // once more, for the header.
     private const string TruncateWhenOpened = """
         import fcntl, os, signal, sys
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGIO])
@@ -191,7 +192,7 @@ public sealed partial class BackupDrillTests
         Assert.Contains("claim default/scratch has no backup", await RunAsync("controlplane doctor || true"));
         await RunAsync("controlplane volume backup scratch --name whole; "
             + "ln -s worker-1/volumes/$(kubectl get pvc scratch -o jsonpath={.spec.volumeName}) volume; "
-            + "rm -r volume/*; head -c 1M /dev/zero | tee volume/busy >volume/other");
+            + "rm -r volume/*; head -c 1048575 /dev/zero | tee volume/busy >volume/other");
         File.WriteAllText(_scratch["truncate.py"], TruncateWhenOpened);
         var writer = Start("python3 truncate.py volume/busy volume/other");
         await writer.WaitForLineAsync("leased");
