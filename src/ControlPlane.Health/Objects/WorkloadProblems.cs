@@ -234,7 +234,8 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
         var since = first.Status.Conditions.Find("Ready")?.LastTransitionTime ?? first.Metadata.CreationTimestamp;
         var reason = $"It has no ready pod yet. {InitOf(first)}".TrimEnd();
         var start = new PodProblem(PodProblem.Starting, reason, null, $"describe pod {first.Metadata.Name}", since);
-        var isStuck = InitOf(first) is not null && cluster.Now - since >= InitTimeMax;
+        var hasDeadline = workload.Item.View is Deployment;
+        var isStuck = !hasDeadline && InitOf(first) is not null && cluster.Now - since >= InitTimeMax;
         return isStuck
             ? New(workload, ProblemRank.ServiceDown, start with { What = "is stuck starting" })
             : New(workload, ProblemRank.Warning, start).AsNotice();
