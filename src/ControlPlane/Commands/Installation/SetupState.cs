@@ -127,10 +127,13 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
         }
     }
 
-    /// <summary>Deletes the state and the snapshots. Call it after the daemons' data is deleted.</summary>
+    /// <summary>Returns what <c>setup --new-host</c> has set aside: the original's volumes and keys.</summary>
+    public static string[] FindCopies() => Directory.GetDirectories(Root, "copy-????????-??????-???");
+
+    /// <summary>Deletes the copies, the snapshots and the state. Call it after the daemons' data is deleted.</summary>
     public static void Delete()
     {
-        string[] paths = [SnapshotPath, PreviousSnapshotPath, FilePath];
+        string[] paths = [.. FindCopies(), SnapshotPath, PreviousSnapshotPath, FilePath];
         foreach (var path in paths.Where(Path.Exists)) AgentCleanup.Delete(path);
         foreach (var directory in (string[])[ServerDirectory, AgentDirectory, Root])
         {

@@ -44,14 +44,15 @@ internal static class UninstallCommand
             var (units, paths) = Select([agent, server], parsed.GetValue(data));
             var socket = (parsed.GetValue(runtime) ?? units.FirstOrDefault()?.Runtime) is { } chosen
                 ? AgentFlags.Runtime.Parse(chosen).Socket : null;
+            var setup = parsed.GetValue(delete) && parsed.GetValue(data) is null ? SetupState.Find() : null;
             if (parsed.GetValue(delete))
             {
                 await ClaimGuard.CheckAsync(paths, parsed.GetValue(deleteClaims), terminal, stop);
-                await confirmation.RequireAsync(parsed, $"all data in {string.Join(" and ", paths)}", stop);
+                var deleted = setup is null ? paths : paths.Concat(SetupState.FindCopies());
+                await confirmation.RequireAsync(parsed, $"all data in {string.Join(" and ", deleted)}", stop);
             }
 
             // A host that loses its data cannot return under its old identity.
-            var setup = parsed.GetValue(delete) && parsed.GetValue(data) is null ? SetupState.Find() : null;
             using var departure = setup is null ? null : await ClusterDeparture.BeginAsync(setup, terminal, stop);
             foreach (var unit in units) await Systemctl.RunAsync("disable", "--now", Path.GetFileName(unit.UnitPath));
             foreach (var path in paths)
