@@ -44,10 +44,12 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         // Before the state is saved, so that a copy of a host keeps the address that shows it to be one.
         if (saved is { IsRegistered: true, IsRestoring: false })
         {
-            if (!saved.IsServer) await MoveNodeAsync(saved, stop);
-            else if (!await RepairServerAsync(saved, token, stop)) return;
+            if (saved.IsServer) await RepairServerAsync(saved, token, stop);
+            else await MoveNodeAsync(saved, stop);
         }
 
+        // The `uninstall` of an earlier release leaves it, without the keys of its cluster.
+        if (saved is null && File.Exists(SetupState.MemberRecordPath)) File.Delete(SetupState.MemberRecordPath);
         _host = await new RestoreSteps(_host, terminal).RestoreAsync(request.Restore, stop);
 
         // Before any credential, so that a later run never takes a joining host for the first of a cluster.
@@ -72,16 +74,16 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
     }
 
     /// <summary>Replaces or moves an existing server, as the flags ask.</summary>
-    /// <returns>False if the run ends here, because the moved server has no quorum yet.</returns>
-    private async Task<bool> RepairServerAsync(SetupState saved, JoinToken? token, CancellationToken stop)
+    /// <exception cref="UserException">Also if the moved server keeps running, but has no quorum yet.</exception>
+    private async Task RepairServerAsync(SetupState saved, JoinToken? token, CancellationToken stop)
     {
         if (request.Restore is { } restore)
         {
-            if (!request.ReplacesServer) return true;
+            if (!request.ReplacesServer) return;
             var keys = _host.HasCredentials ? await ObtainKeysAsync(token, stop) : null;
             var steps = new ServerReplacement(saved, _host, request, keys, terminal);
             _host = await steps.PrepareRestoreAsync(restore, stop);
-            return true;
+            return;
         }
 
         var admin = await ObtainKeysAsync(token, stop);
@@ -95,25 +97,23 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         {
             var move = new ServerMove(saved, _host, request, admin, terminal);
             _host = await move.RunAsync(_binary, stop);
-            if (move.Awaited.Count == 0) return true;
-            await LeaveWaitingAsync(move.Awaited);
-            return false;
+            if (move.Awaited.Count == 0) return;
+            await StartWaitingAgentAsync();
+            throw new UserException($"the move is not complete: the server runs at {_host.Address}, and waits for "
+                + $"{string.Join(", ", move.Awaited)}. Start each or, if it has a new address too, run there:",
+                $"  controlplane setup --node-ip ADDRESS --join https://{_host.ApiUrl.Authority}",
+                "This host then finishes by itself");
         }
-
-        return true;
     }
 
-    // The server and the agent then finish by themselves.
-    private async Task LeaveWaitingAsync(List<string> awaited)
+    // It registers the new address once there is a quorum.
+    private async Task StartWaitingAgentAsync()
     {
         var agent = HostService.OfAgent(_host, _binary);
         if (agent.IsUpgrade) _host = _host with { IngressOutdatedSince = TimeProvider.System.GetUtcNow() };
         _host = (_host with { Agent = _host.Agent?.AsUnknown() }).Save();
         await agent.StartAsync(terminal);
         _host = (_host with { Agent = agent.Wanted }).Save();
-        terminal.Out.WriteLine($"The server runs at {_host.Address}, and waits for {string.Join(", ", awaited)}. "
-            + "Start each or, if it has a new address too, run there:");
-        terminal.Out.WriteLine($"  controlplane setup --node-ip ADDRESS --join https://{_host.ApiUrl.Authority}");
     }
 
     private async Task SetUpServerHostAsync(JoinToken? token, CancellationToken stop)
