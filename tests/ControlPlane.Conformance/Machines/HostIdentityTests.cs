@@ -1,12 +1,17 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Harness;
+
 namespace ControlPlane.Conformance.Machines;
 
-/// <summary>Three hosts with a volume on the third, which are copied, emptied and renumbered (ADR 247).</summary>
+/// <summary>Hosts with an app, a volume and a database, which are copied, emptied and renumbered (ADR 247).</summary>
 [Trait("Suite", "Long")]
 [Trait("Part", "hosts")]
-public sealed class HostIdentityTests(ITestOutputHelper output) : RentedHosts(output)
+public sealed partial class HostIdentityTests(ITestOutputHelper output)
+    : ShopHosts(output, "docs/operations/install.md")
 {
-    private const int Clone = 4;
+    private const int Spare = 4;
     private const string Root = "/var/lib/controlplane";
+    private const string BothAddresses = @"(?s)host-3.*\s10\.0\.0\.3,.*\s10\.0\.0\.4";
 
     // The pod appends a row to a file on the volume. Being a host process, it needs no image.
     private const string Notes = """
@@ -19,7 +24,7 @@ public sealed class HostIdentityTests(ITestOutputHelper output) : RentedHosts(ou
         kind: Pod
         metadata: {name: notes, annotations: {controlplane.dev/runtime: process}}
         spec:
-          nodeSelector: {kubernetes.io/hostname: host-3}
+          nodeSelector: {kubernetes.io/hostname: host-1}
           tolerations: [{operator: Exists}]
           terminationGracePeriodSeconds: 1
           volumes: [{name: data, persistentVolumeClaim: {claimName: notes}}]
@@ -30,124 +35,203 @@ public sealed class HostIdentityTests(ITestOutputHelper output) : RentedHosts(ou
             volumeMounts: [{name: data, mountPath: /mnt}]
         """;
 
-    [SlowFact]
-    public async Task Hosts_keep_their_data_and_their_cluster_when_they_are_renumbered_and_emptied()
+    [SlowFact(IsLongest = true)]
+    public async Task Every_row_stays_while_hosts_are_copied_renumbered_and_emptied()
     {
-        await StartAsync();
+        await StartAsync(serverCount: 3);
+        await AssertWholeAsync();
+
+        await BootCopyAsync();
+        await BackUpAndMoveAsync();
+        await UninstallCopyAsync();
+        await JoinCopyAsync();
+
         await RenumberAsync();
-        await ReplaceServerAsync(1);
+        await SwapAsync();
+
+        // By now, the first host has the restored backup, the second the volume, and the third the database.
+        for (var host = 1; host <= 3; host++) await ReplaceServerAsync(host);
+        Assert.Equal(_backedUpRows, await Hosts.OkAsync(1, $"cat {Root}/agent/volumes/*/rows"));
+        Assert.DoesNotContain("on another host", await RunAsync("controlplane status || true"));
+
+        await RunOnAsync(Spare, "controlplane uninstall --delete-data");
+        await Hosts.FailsAsync(Spare, $"ls {Root}");
     }
 
-    [SlowFact]
-    public async Task A_copy_takes_nothing_from_its_original_which_also_keeps_its_volume_with_a_new_server()
+    [SlowFact(IsLongest = true)]
+    public async Task Hosts_of_release_0_6_are_upgraded_emptied_swapped_and_rolled_back()
     {
-        await StartAsync();
-        await CopyAsync();
-        await ReplaceServerAsync(3);
+        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_c775efbc");
+        Assert.SkipWhen(released is null, "RELEASE_BINARY_c775efbc is not set; run .ci/long hosts");
+        await StartAsync(serverCount: 3, released);
+        await UseBinaryAsync(Spare, released);
+        await JoinAsync(Spare, "10.0.0.1");
+        await RunAsync("controlplane volume move shop.volume-uploads --node host-4");
+        await AssertWholeAsync();
+
+        // The node keeps its agent of 0.6, and the volume, throughout.
+        await AssertUpgradeFoundsNoClusterAsync();
+        await SetUpWithAsync(BinaryProcess.BinaryPath, 1, 2, 3, 2);
+        await AssertIdsLearnedAsync();
+        await ReplaceServerAsync(1);
+        await SwapAsync();
+
+        // Release 0.6 leaves the files and the annotation of the last move as they are.
+        await SetUpWithAsync(released, 1, 2, 3);
+        await ReaddressAsync(3, "10.0.0.33");
+        await RunOnAsync(3, "controlplane setup --node-ip 10.0.0.33");
+        await SetUpWithAsync(BinaryProcess.BinaryPath, 1, 2, 3);
     }
 
     [SlowFact]
     public async Task An_only_server_that_was_emptied_is_restored_and_keeps_its_volume()
     {
         await Hosts.StartAsync(1);
-        await RunAsync(1, "controlplane setup");
-        await ApplyAsync(Notes.Replace("host-3", "host-1"));
+
+        // After a rollback, `uninstall --delete-data` of release 0.6 leaves this file.
+        await Hosts.OkAsync(1, $"mkdir -p {Root}/server; echo '{{}}' > {Root}/server/member.json");
+        await RunOnAsync(1, "controlplane setup");
+        await ApplyAsync(Notes);
         await UntilAsync(1, $"{Admin}controlplane logs notes", "(?m)^started");
-        var backups = Directory.CreateDirectory(Hosts.Scratch["backups"]).FullName;
-        await AdminAsync($"controlplane backup setup {backups} --recipient $(controlplane backup keygen backup.key)");
+        Directory.CreateDirectory(Backups);
+        await AdminAsync($"controlplane backup setup {Backups} --recipient $(controlplane backup keygen backup.key)");
         await EmptyStoreAsync(1, "is empty, but this host has been the member host-1");
 
-        var restore = $"--restore {Directory.GetFiles(backups, "*.age")[0]} --identity backup.key";
-        Assert.Contains("Ready: host-1", await RunAsync(1, $"controlplane setup --replace-server {restore}"));
+        var restore = $"--restore {Directory.GetFiles(Backups, "*.age")[0]} --identity backup.key";
+        Assert.Contains("Ready: host-1", await RunOnAsync(1, $"controlplane setup --replace-server {restore}"));
         await UntilAsync(1, $"{Admin}controlplane logs notes", "(?m)^started");
         Assert.Equal("first-row\n", await Hosts.OkAsync(1, $"cat {Root}/agent/volumes/*/rows"));
     }
 
-    private async Task StartAsync()
+    // The copy boots beside its original, and then again while that is off. It lacks all later rows.
+    private async Task BootCopyAsync()
     {
-        await Hosts.StartAsync(4);
-        await Hosts.OkAsync(1, "controlplane setup");
-        await JoinAsync(2, "10.0.0.1", isServer: true);
-        await JoinAsync(3, "10.0.0.1", isServer: true);
-        await ApplyAsync(Notes);
+        await Hosts.OkAsync(3, $"""
+            mkdir -p /run/disk/var/lib /run/disk/etc/systemd/system
+            for own in /var/lib /etc/systemd/system; do mount --bind $own /run/disk$own; done
+            tar -cSf {DiskImage} --xattrs -C /run/disk .{Root} ./etc/systemd/system || [ $? = 1 ]
+            umount /run/disk/var/lib /run/disk/etc/systemd/system
+            """);
+        await AssertWholeAsync();
+        await Hosts.OkAsync(Spare, $"tar -xf {DiskImage} --xattrs -C /");
+        await BootAsync(Spare);
+        await UntilAsync(1, $"{Admin}controlplane status", BothAddresses);
+        await AssertWholeAsync();
+        await AssertCopyRunsNoPodAsync();
+
+        await PowerOffAsync(Spare);
+        await PowerOffAsync(3);
+        await BootAsync(Spare);
+        await UntilAsync(Spare, $"cat /var/log/{Agent}.log", "node host-3 has volumes and the address 10.0.0.3");
+        await AssertCopyRunsNoPodAsync();
+        await BootAsync(3);
         await AssertWholeAsync();
     }
 
-    private async Task EmptyStoreAsync(int host, string message)
+    private async Task BackUpAndMoveAsync()
     {
-        await Hosts.OkAsync(host, $"systemctl stop {Server}; rm -r {Root}/server/store; systemctl start {Server}");
-        await UntilAsync(host, $"cat /var/log/{Server}.log", message);
-        Assert.Contains("setup --replace-server", await Hosts.FailsAsync(host, "controlplane setup"));
+        _backedUpRows = Rows;
+        await RunAsync("""
+            controlplane volume backup shop.volume-uploads --name beside-copy
+            controlplane volume restore restored --backup beside-copy --node host-1
+            controlplane app db backup -a shop postgres
+            """);
+        Assert.Equal(Rows, await Hosts.OkAsync(1, $"cat {Root}/agent/volumes/*/rows"));
+        await RunAsync($"{Sql} 'delete from orders'; controlplane app db restore -a shop postgres");
+        await RunAsync("controlplane volume move shop.volume-uploads --node host-2");
+        await AssertWholeAsync();
+        await AssertCopyRunsNoPodAsync();
+        Assert.Matches(BothAddresses, await RunAsync("controlplane status || true"));
     }
 
+    private async Task UninstallCopyAsync()
+    {
+        Assert.Contains("still responds", await FailOnAsync(Spare, "controlplane setup --node-ip 10.0.0.4"));
+        const string uninstall = "controlplane uninstall --delete-data";
+        Assert.Contains("If it is a copy", await FailOnAsync(Spare, uninstall));
+        Assert.Contains("host-3 stays in the cluster", await RunOnAsync(Spare, $"{uninstall} --delete-claims"));
+        await AssertWholeAsync();
+    }
+
+    private async Task JoinCopyAsync()
+    {
+        await AdminAsync("controlplane token create > token");
+        Copy("token", Spare);
+        await Hosts.OkAsync(Spare, $"tar -xf {DiskImage} --xattrs -C /");
+        await BootAsync(Spare);
+        var joined = await RunOnAsync(Spare, "controlplane setup --new-host --token-file token");
+        Assert.Contains("Ready: host-4 is a node", joined);
+        await AssertWholeAsync();
+    }
+
+    // All hosts boot in another subnet.
     private async Task RenumberAsync()
     {
-        for (var host = 1; host <= 3; host++) await ReaddressAsync(host, $"10.0.1.{host}");
-        const string seed = "--join https://10.0.1.1:6443";
-        Assert.Contains("waits for host-2, host-3", await RunAsync(1, "controlplane setup --node-ip 10.0.1.1"));
-        Assert.Contains("waits for host-3.", await RunAsync(2, $"controlplane setup --node-ip 10.0.1.2 {seed}"));
-        await RunAsync(3, $"controlplane setup --node-ip 10.0.1.3 {seed}");
-        await AssertWholeAsync();
+        for (var host = 1; host <= Spare; host++) await PowerOffAsync(host);
+        for (var host = 1; host <= Spare; host++) await ReaddressAsync(host, $"10.0.1.{host}");
+        for (var host = 1; host <= Spare; host++) await BootAsync(host);
 
-        await ReaddressAsync(2, "10.0.1.3");
-        await ReaddressAsync(3, "10.0.1.2");
-        await Hosts.OkAsync(1, "ip neighbor flush all");
-        Assert.Contains("waits for host-3.", await RunAsync(2, "controlplane setup --node-ip 10.0.1.3"));
-        await RunAsync(3, "controlplane setup --node-ip 10.0.1.2");
-        await UntilAsync(1, $"{Admin}controlplane member list", @"host-3 .*10\.0\.1\.2:7000");
+        const string seed = "--join https://10.0.1.1:6443";
+        Assert.Contains("waits for host-2, host-3.", await FailOnAsync(1, "controlplane setup --node-ip 10.0.1.1"));
+        Assert.Contains("waits for host-3.", await FailOnAsync(2, $"controlplane setup --node-ip 10.0.1.2 {seed}"));
+        await RunOnAsync(3, $"controlplane setup --node-ip 10.0.1.3 {seed}");
+        await RunOnAsync(Spare, $"controlplane setup --node-ip 10.0.1.4 {seed}");
+        await AssertWholeAsync();
+    }
+
+    // The hosts keep running.
+    private async Task SwapAsync()
+    {
+        var second = _addresses[2];
+        var third = _addresses[3];
+        await ReaddressAsync(2, third);
+        await ReaddressAsync(3, second);
+        foreach (var host in (int[])[1, Spare]) await Hosts.OkAsync(host, "ip neighbor flush all");
+
+        Assert.Contains("waits for host-3.", await FailOnAsync(2, $"controlplane setup --node-ip {third}"));
+        await RunOnAsync(3, $"controlplane setup --node-ip {second}");
         await AssertWholeAsync();
     }
 
     private async Task ReplaceServerAsync(int host)
     {
+        await StartProbeAsync(host);
         await EmptyStoreAsync(host, $"the data of member host-{host} is gone");
-        Assert.Contains($"Promoted host-{host}", await RunAsync(host, "controlplane setup --replace-server"));
+        Assert.Contains($"Promoted host-{host}", await RunOnAsync(host, "controlplane setup --replace-server"));
+        await AssertWholeAsync();
+
+        // An empty cluster with the same keys would have responded with 404.
+        await UntilAsync(host, "tail -n 1 codes", "^200");
+        Assert.DoesNotContain("404", await RunOnAsync(host, "kill $(cat probe.pid); uniq codes"));
+    }
+
+    // Release 0.6 has left no record of the membership.
+    private async Task AssertUpgradeFoundsNoClusterAsync()
+    {
+        await Hosts.OkAsync(1, $"systemctl stop {Server}; mv {Root}/server/store store");
+        Assert.Contains("setup --replace-server", await FailOnAsync(1, $"'{BinaryProcess.BinaryPath}' setup"));
+        await Hosts.OkAsync(1, $"test ! -e {Root}/server/store; mv store {Root}/server; systemctl start {Server}");
         await AssertWholeAsync();
     }
 
-    private async Task CopyAsync()
+    private async Task AssertIdsLearnedAsync()
     {
-        var image = Hosts.Scratch["host-3.tar"];
-        await Hosts.OkAsync(3, $"tar -cf {image} --one-file-system {Root} /etc/systemd/system/* || true");
-        const string report = @"host-3.*\s10\.0\.0\.3,.*\s10\.0\.0\.4";
-
-        // The copy boots while the original's agent is down, and then runs beside it.
-        await Hosts.OkAsync(3, $"systemctl stop {Agent}");
-        await Hosts.OkAsync(Clone, $"tar -xf {image} -C /; systemctl start {Server}; systemctl start {Agent}");
-        await UntilAsync(Clone, $"cat /var/log/{Agent}.log", $"node {report}");
-        await Hosts.OkAsync(3, $"systemctl start {Agent}");
-        await UntilAsync(1, $"{Admin}controlplane status", $"(?s){report}");
-        await AssertWholeAsync();
-
-        Assert.Contains("still responds", await Hosts.FailsAsync(Clone, "controlplane setup --node-ip 10.0.0.4"));
-        Assert.Equal("", await Hosts.OkAsync(Clone, "grep -lxz 7777 /proc/[0-9]*/cmdline 2>&- || true"));
-        const string uninstall = "controlplane uninstall --delete-data";
-        Assert.Contains("If it is a copy", await Hosts.FailsAsync(Clone, uninstall));
-        Assert.Contains("host-3 stays in the cluster", await RunAsync(Clone, $"{uninstall} --delete-claims"));
-        await AssertWholeAsync();
-
-        await AdminAsync("controlplane token create > token");
-        Copy("token", Clone);
-        var joined = await RunAsync(Clone, $"tar -xf {image} -C /; controlplane setup --new-host --token-file token");
-        Assert.Contains("Ready: host-4 is a node", joined);
-        await AssertWholeAsync();
+        var members = await RunAsync("controlplane member list");
+        for (var host = 1; host <= 3; host++)
+        {
+            var record = JsonNode.Parse(await Hosts.OkAsync(host, $"cat {Root}/server/member.json"))!;
+            Assert.Matches($"(?m)^(?=.*host-{host} ).*{record["member"]!}", members);
+        }
     }
 
-    private Task<string> ReaddressAsync(int host, string address) => Hosts.OkAsync(
-        host, $"ip address flush dev eth0; ip address add {address}/24 dev eth0; ip route replace default dev eth0");
-
-    private async Task AssertWholeAsync()
+    private async Task SetUpWithAsync(string binary, params int[] hosts)
     {
-        await UntilAsync(1, $"{Admin}controlplane member list", "(?s)((leader|follower) +reachable.*){3}");
-        await UntilAsync(1, $"{Admin}controlplane get nodes", @"(?s)(host-\d +Ready.*){3}");
-        await UntilAsync(1, $"{Admin}controlplane logs notes", "(?m)^started");
-        Assert.Equal("first-row\n", await Hosts.OkAsync(3, $"cat {Root}/agent/volumes/*/rows"));
-    }
+        foreach (var host in hosts)
+        {
+            await UseBinaryAsync(host, binary);
+            await RunOnAsync(host, "controlplane setup");
+        }
 
-    private async Task<string> RunAsync(int host, string script)
-    {
-        var printed = await Hosts.OkAsync(host, script);
-        TestContext.Current.TestOutputHelper!.WriteLine($"host-{host} $ {script}\n{printed}");
-        return printed;
+        await AssertWholeAsync();
     }
 }
