@@ -27,6 +27,7 @@ internal sealed class ServerMove(
     private readonly MemberRecord? _ids = StoppedMember.ReadIds(SetupState.StoreDirectory);
     private readonly string _former = host.MovedFrom ?? saved.Address;
     private List<ServerView> _views = [];
+    private bool _othersHaveQuorum;
 
     /// <summary>The servers whose acceptance the move still needs. If there are any, there is no quorum.</summary>
     public List<string> Awaited { get; private set; } = [];
@@ -86,10 +87,8 @@ internal sealed class ServerMove(
         }
 
         // A leader that has just lost its quorum still lists itself.
-        if (current.Listing.Members.Count(UpgradeSteps.IsLiveVoter) > VoterCountOf(current) / 2)
-        {
-            await PermitNodeAsync(current, stop);
-        }
+        _othersHaveQuorum = current.Listing.Members.Count(UpgradeSteps.IsLiveVoter) > VoterCountOf(current) / 2;
+        if (_othersHaveQuorum) await PermitNodeAsync(current, stop);
     }
 
     private static int VoterCountOf(ServerView view) => view.Listing.Members.Count(member => !member.IsLearner);
@@ -178,8 +177,10 @@ internal sealed class ServerMove(
         var view = await Poll.UntilAsync(ReadAsync, one => one is not null, PollInterval, request.Timeout, time, stop);
         if (view is not null && _views.Count > 0)
         {
+            // A quorum records the move by itself, however slow it is. Without one, the operator is needed.
+            var timeout = _othersHaveQuorum ? request.Timeout : AcceptanceWait;
             view = await Poll.UntilAsync(
-                ReadAsync, one => one is not null && Unconfirmed(one) is [], PollInterval, AcceptanceWait, time, stop);
+                ReadAsync, one => one is not null && Unconfirmed(one) is [], PollInterval, timeout, time, stop);
         }
 
         if (view is null)
