@@ -36,7 +36,7 @@ internal static class AppHealthReader
         var service = items.Find(item => item.Key == store.KeyOf(Service.Resource));
         if (service is not null && traffic is not null) byService[service.Object.Uid] = traffic;
         return new ClusterSnapshot(items, TimeProvider.System.GetUtcNow(), webhooks: null,
-            permission => listed.Contains(permission.Resource), serverProblems: null, byService);
+            permission => listed.Contains(permission.Resource), serverProblems: null, ConfigKeys.Unknown, byService);
     }
 
     private static async Task<List<ClusterItem>?> ListAsync(AppStore store, WatchedKind kind, CancellationToken stop)

@@ -42,7 +42,7 @@ public sealed class ClusterSnapshot
     public ClusterSnapshot(
         IEnumerable<ClusterItem> items, DateTimeOffset now, IReadOnlyList<FailingWebhook>? webhooks = null,
         Func<ViewerPermission, bool>? may = null, IReadOnlyList<ClusterProblem>? serverProblems = null)
-        : this(items, now, webhooks, may, serverProblems, traffic: null)
+        : this(items, now, webhooks, may, serverProblems, ConfigKeys.Unknown)
     {
     }
 
@@ -50,9 +50,10 @@ public sealed class ClusterSnapshot
     internal ClusterSnapshot(
         IEnumerable<ClusterItem> items, DateTimeOffset now, IReadOnlyList<FailingWebhook>? webhooks,
         Func<ViewerPermission, bool>? may, IReadOnlyList<ClusterProblem>? serverProblems,
-        IReadOnlyDictionary<string, ServiceTraffic>? traffic)
+        ConfigKeys configs, IReadOnlyDictionary<string, ServiceTraffic>? traffic = null)
     {
         Now = now;
+        Configs = configs;
         _pool = new(() => PoolCapacity.Of(this));
         UnwatchedProblems = serverProblems ?? [];
         FailingWebhooks = webhooks ?? [];
@@ -136,6 +137,9 @@ public sealed class ClusterSnapshot
     /// <summary>Not filtered by permissions. Show one only if its configuration is in this snapshot.</summary>
     internal IReadOnlyList<FailingWebhook> FailingWebhooks { get; }
 
+    /// <summary>Not filtered by permissions. Use one only for whoever may list its kind.</summary>
+    internal ConfigKeys Configs { get; }
+
     /// <summary>The problems that no watched object shows. Show one only to whoever may get its object.</summary>
     internal IReadOnlyList<ClusterProblem> UnwatchedProblems { get; }
 
@@ -179,7 +183,7 @@ public sealed class ClusterSnapshot
     {
         var unwatched = UnwatchedProblems.Where(problem => problem.SurveyId is null).ToList();
         var visible = Items.Concat(_events).Concat(_hidden).Where(IsVisible);
-        return new(visible, Now, FailingWebhooks, may, unwatched, _traffic) { Revision = Revision };
+        return new(visible, Now, FailingWebhooks, may, unwatched, Configs, _traffic) { Revision = Revision };
 
         // A team can get its own namespace, but not list namespaces.
         bool IsVisible(ClusterItem item) => may(new("list", item.Key.Resource, item.Key.Namespace))

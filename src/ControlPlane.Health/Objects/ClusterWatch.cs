@@ -1,8 +1,11 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Diagnostics;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
@@ -44,6 +47,7 @@ internal sealed class ClusterWatch
     private readonly Lock _snapshotLock = new();
     private FailingWebhook[] _webhooks = [];
     private ClusterProblem[] _serverProblems = [];
+    private ConfigKeys _configs = ConfigKeys.Unknown;
     private ClusterSnapshot? _snapshot;
     private long _snapshotAt;
     private long _snapshotVersion = -1;
@@ -95,7 +99,7 @@ internal sealed class ClusterWatch
 
             // Read before the items, so that a kind counts as listed only if all its objects are included.
             List<ResourceDescriptor> unlisted = [.. _unlisted.Values];
-            _snapshot = new(_items.Values, _time.GetUtcNow(), _webhooks, serverProblems: _serverProblems)
+            _snapshot = new(_items.Values, _time.GetUtcNow(), _webhooks, may: null, _serverProblems, _configs)
             {
                 UnlistedKinds = unlisted,
             };
@@ -145,6 +149,13 @@ internal sealed class ClusterWatch
 
     private async Task WatchKindsAsync(CancellationToken stopping)
     {
+        foreach (var kind in (ResourceDescriptor[])[ConfigMap.Resource, Secret.Resource])
+        {
+            var listed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _watched[$"keys of {kind.QualifiedName}"] = listed.Task;
+            _tasks.Run("dashboard-watch", token => WatchKeysAsync(kind, listed, token));
+        }
+
         while (true)
         {
             foreach (var kind in WatchedKind.Among(_kinds()))
@@ -207,6 +218,29 @@ internal sealed class ClusterWatch
         _unlisted.TryRemove(name, out _);
         _unreadable.TryRemove(name, out _);
         _watched.TryRemove(name, out _);
+    }
+
+    private Task WatchKeysAsync(ResourceDescriptor kind, TaskCompletionSource listed, CancellationToken stopping)
+    {
+        var stream = new ListWatch(Retries, _time, Random.Shared)
+        {
+            IsRetryable = error => error is ApiException || ListWatch.IsTransient(error),
+            // Secrets that cannot be decrypted must not hide the other problems.
+            OnInterrupted = _ => listed.TrySetResult(),
+        };
+        return stream.RunAsync(_client, kind, ListQuery.All, list =>
+        {
+            Change(configs => configs.WithList(kind, list.Items));
+            listed.TrySetResult();
+        }, (type, item) =>
+        {
+            Change(configs => type == WatchEventType.Deleted ? configs.Without(item.Key) : configs.With(item));
+        }, stopping);
+
+        void Change(Func<ConfigKeys, ConfigKeys> change)
+        {
+            if (ImmutableInterlocked.Update(ref _configs, change)) Interlocked.Increment(ref _version);
+        }
     }
 
     // An EndpointSlice does not record when it lost its last endpoint.

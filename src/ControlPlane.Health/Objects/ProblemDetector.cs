@@ -52,6 +52,7 @@ internal static class ProblemDetector
         problems = OnePerObject(
         [
             .. problems, .. WarningProblems.Of(cluster), .. DeletionProblems.Of(cluster), .. PortProblems.Of(cluster),
+            .. ConfigProblems.Of(cluster),
         ]);
         return
         [

@@ -19,11 +19,12 @@ internal sealed class LoopbackRelays(BlankHosts hosts) : IAsyncDisposable
     }
 
     /// <summary>Returns a port of this host's loopback that leads to a port of one host.</summary>
-    public async Task<int> ExposeAsync(int number, int port)
+    /// <param name="address">Where the host listens. Null for its private address.</param>
+    public async Task<int> ExposeAsync(int number, int port, string? address = null)
     {
         var outer = Scratch.FreePorts(1)[0];
         var socket = hosts.Scratch[$"{outer}.sock"];
-        await StartOnAsync(number, $"UNIX-LISTEN:{socket},fork", $"TCP:10.0.0.{number}:{port}");
+        await StartOnAsync(number, $"UNIX-LISTEN:{socket},fork", $"TCP:{address ?? $"10.0.0.{number}"}:{port}");
         await StartHereAsync($"TCP-LISTEN:{outer},bind=127.0.0.1,fork", $"UNIX-CONNECT:{socket}");
         return outer;
     }

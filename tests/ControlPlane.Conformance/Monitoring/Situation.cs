@@ -7,6 +7,9 @@ internal sealed record Situation(string Name, string Manifest)
     /// <summary>What is applied first, and must have become ready. Null for nothing.</summary>
     public string? Before { get; init; }
 
+    /// <summary>The part of <see cref="Before"/> that is deleted next. Null for nothing.</summary>
+    public string? Deleted { get; init; }
+
     /// <summary>Part of the problem's reason. Null for a healthy situation.</summary>
     public string? Cause { get; init; }
 

@@ -10,6 +10,8 @@ internal sealed class Situations(string directory)
     private const string OfShop = "controlplane.dev/app: shop, controlplane.dev/process: web";
 
     private static readonly string Web = Deployment(Listening);
+    private static readonly string Token = Object("v1", "Secret", "token", "stringData: {a: b}");
+    private static readonly string Reader = Deployment($"{Idle}, envFrom: [{{secretRef: {{name: token}}}}]");
     private static readonly string Backend = Join(Web, Service("targetPort: 8080"));
 
     public IEnumerable<Situation> Faults => [.. OfWorkloads(), .. OfJobs(), .. OfTraffic(), .. OfOthers()];
@@ -58,6 +60,19 @@ internal sealed class Situations(string directory)
             Before = Web,
             Repair = Web,
         },
+        Fault("deleted-secret", Reader, "deployment/shop-web cannot start new pods", "Secret token is missing") with
+        {
+            Before = Join(Token, Reader),
+            Deleted = Token,
+            Repair = Token,
+            IsWarning = true,
+            IsPosted = false,
+        },
+        Fault("endless-init", Deployment(Idle, $"initContainers: [{{name: i, image: none, {Idle}}}],",
+            "progressDeadlineSeconds: 5,"), "deployment/shop-web has a stalled rollout", "progress deadline"),
+        Fault("unplaced", Object("apps/v1", "DaemonSet", "logs",
+            $"spec: {{selector: {{matchLabels: {{app: web}}}}, {Template(Idle, "nodeSelector: {disk: tape},")}}}"),
+            "daemonset/logs runs on no node", "No node matches") with { IsWarning = true, IsPosted = false },
     ];
 
     private IEnumerable<Situation> OfJobs() =>

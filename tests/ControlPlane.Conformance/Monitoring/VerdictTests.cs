@@ -2,24 +2,29 @@ using System.Net;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
-using ControlPlane.Client.Configuration;
-using ControlPlane.Client.Http;
 using ControlPlane.Conformance.Visitors;
 using ControlPlane.Harness;
-using Microsoft.AspNetCore.Http.Connections;
-using Microsoft.AspNetCore.SignalR.Client;
 
 namespace ControlPlane.Conformance.Monitoring;
 
-/// <summary>Plants faults and healthy situations side by side in a real cluster, and asks each outlet once.</summary>
-public sealed class VerdictTests(DevServer server) : IClassFixture<DevServer>
+/// <summary>
+/// Plants faults and healthy situations side by side in a real cluster, and asks each outlet once. The rows that need
+/// several hosts are in <see cref="HostVerdictTests"/>.
+/// </summary>
+public sealed class VerdictTests(DevServer server) : IClassFixture<DevServer>, IDisposable
 {
-    private const string OtherTeam = "other.kubeconfig";
-
     // The overview lists at most this many problems.
     private const int OverviewRowsMax = 50;
 
     private readonly Situations _table = new(server.Scratch.DirectoryPath);
+    private readonly Outlets _admin = new(server.Scratch.DirectoryPath, server.KubeConfig);
+    private readonly Outlets _otherTeam = new(server.Scratch.DirectoryPath, "other.kubeconfig");
+
+    public void Dispose()
+    {
+        _admin.Dispose();
+        _otherTeam.Dispose();
+    }
 
     [SlowFact]
     public async Task Every_outlet_names_each_fault_and_no_healthy_situation()
@@ -36,19 +41,19 @@ public sealed class VerdictTests(DevServer server) : IClassFixture<DevServer>
             () => posted.TrueForAll(fault => IsPosted(inbox, "(Down|Problem)", fault)),
             () => $"{NamesOf(posted.Where(fault => !IsPosted(inbox, "(Down|Problem)", fault)))} in:\n{inbox.Text}");
 
-        var views = await AskAllAsync();
+        var views = await _admin.AskAllAsync();
         Assert.Equal(1, views.Status.ExitCode);
         Assert.Equal(1, views.Doctor.ExitCode);
         await ForEachAsync(faults, fault => AssertNamedAsync(fault, views));
         await ForEachAsync(healthy, situation => AssertHealthyAsync(situation, inbox));
-        Assert.Equal(
-            "No problems in what you may read.\n", (await RunAsync(0, null, OtherTeam, "status", "--check")).Output);
+        var foreign = await _otherTeam.RunAsync(0, null, "status", "--check");
+        Assert.Equal("No problems in what you may read.\n", foreign.Output);
 
         await ForEachAsync(faults, RepairAsync);
         await Eventually.UntilAsync(
             () => posted.TrueForAll(fault => IsPosted(inbox, "Resolved", fault)),
             () => $"{NamesOf(posted.Where(fault => !IsPosted(inbox, "Resolved", fault)))} in:\n{inbox.Text}");
-        var cleared = await AskAllAsync();
+        var cleared = await _admin.AskAllAsync();
         Assert.Equal(0, cleared.Status.ExitCode);
         Assert.Equal(0, cleared.Doctor.ExitCode);
         Assert.Contains("No problems", cleared.Overview);
@@ -90,6 +95,7 @@ public sealed class VerdictTests(DevServer server) : IClassFixture<DevServer>
     private async Task PlantAsync(Situation row)
     {
         if (row.Before is not null) await AdminAsync(0, row.Before, "apply", "-", "-n", row.Name, "--wait");
+        if (row.Deleted is not null) await AdminAsync(0, row.Deleted, "delete", "-f", "-", "-n", row.Name);
         await AdminAsync(0, row.Manifest, "apply", "-", "-n", row.Name);
     }
 
@@ -97,14 +103,7 @@ public sealed class VerdictTests(DevServer server) : IClassFixture<DevServer>
         ? AdminAsync(0, fault.Manifest, "delete", "-f", "-", "-n", fault.Name, "--wait=false")
         : AdminAsync(0, fault.Repair, "apply", "-", "-n", fault.Name, "--wait");
 
-    private async Task<Views> AskAllAsync()
-    {
-        var status = await AdminAsync(null, null, "status", "--check");
-        var doctor = await AdminAsync(null, null, "doctor");
-        return new(status, doctor, await ReadHubAsync(), await ReadOverviewAsync());
-    }
-
-    private async Task AssertNamedAsync(Situation fault, Views views)
+    private async Task AssertNamedAsync(Situation fault, OutletViews views)
     {
         var cause = fault.Cause!;
         var exitCode = fault.IsWarning ? 0 : 1;
@@ -126,7 +125,7 @@ public sealed class VerdictTests(DevServer server) : IClassFixture<DevServer>
             Assert.True($"{applied}".Contains(cause), $"{fault.Name}: {applied}");
         }
 
-        if (!fault.IsOfApp) return;
+        if (!fault.IsOfApp || fault.IsWarning) return;
         var app = JsonNode.Parse(
             (await AdminAsync(0, null, "app", "status", "-a", "shop", "-n", fault.Name, "-o", "json")).Output);
         Assert.Matches("down|degraded", app.Text("health"));
@@ -139,43 +138,6 @@ public sealed class VerdictTests(DevServer server) : IClassFixture<DevServer>
         Assert.DoesNotContain($" in {row.Name} ", inbox.Text);
     }
 
-    private async Task<List<JsonObject>> ReadHubAsync()
-    {
-        var config = KubeConfig.Load(server.KubeConfig).Resolve(null);
-        await using var hub = new HubConnectionBuilder().WithUrl($"{server.Url}/hubs/watch", options =>
-        {
-            options.Transports = HttpTransportType.ServerSentEvents;
-            options.HttpMessageHandlerFactory = _ => new SocketsHttpHandler { SslOptions = ClientTls.Of(config) };
-        }).Build();
-        await hub.StartAsync();
-        return [.. (await hub.StreamAsync<JsonNode>("Problems", new JsonObject()).FirstAsync()).Items("items")];
-    }
-
-    private async Task<string> ReadOverviewAsync()
-    {
-        var output = (await AdminAsync(0, null, "dashboard")).Output;
-        var link = new Uri(Regex.Match(output, @"http\S+").Value);
-        using var browser = new HttpClient { BaseAddress = link };
-        using var login = await browser.PostAsync("/login", new StringContent(link.Fragment[1..]));
-        browser.DefaultRequestHeaders.Authorization = new("Bearer", await login.Content.ReadAsStringAsync());
-        using var page = new StreamReader(await browser.GetStreamAsync("/live?at=/"));
-
-        // An empty line ends the first rendering.
-        var sections = new List<string>();
-        while (await page.ReadLineAsync() is { Length: > 0 } line) sections.Add(Regex.Unescape(line));
-        return WebUtility.HtmlDecode(string.Concat(sections));
-    }
-
     private Task<Finished> AdminAsync(int? exitCode, string? input, params string[] arguments) =>
-        RunAsync(exitCode, input, server.KubeConfig, arguments);
-
-    private async Task<Finished> RunAsync(int? exitCode, string? input, string kubeconfig, params string[] arguments)
-    {
-        var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, server.Scratch.DirectoryPath, null,
-            [.. arguments, "--kubeconfig", kubeconfig], input);
-        Assert.True(exitCode is null || result.ExitCode == exitCode, $"{string.Join(' ', arguments)}: {result}");
-        return result;
-    }
-
-    private sealed record Views(Finished Status, Finished Doctor, List<JsonObject> Hub, string Overview);
+        _admin.RunAsync(exitCode, input, arguments);
 }

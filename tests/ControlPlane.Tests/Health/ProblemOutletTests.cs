@@ -2,6 +2,7 @@ using System.Net;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
@@ -48,6 +49,9 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
             items.Add("DaemonSet", "ns/d", "status: {observedGeneration: 1, desiredNumberScheduled: 0}")),
         [nameof(DeletionProblems)] = new(Team, "a.test/cleanup", items => items.Add(
             "Ingress", "ns/i", "spec: {}", $"finalizers: [a.test/cleanup], deletionTimestamp: '{GivenItems.Created}'")),
+        [nameof(ConfigProblems)] = new(Team, "Secret token is missing", items => items.Add("CronJob", "ns/c",
+            "spec: {schedule: '0 2 * * *', jobTemplate: {spec: {template: {spec: "
+            + "{volumes: [{secret: {secretName: token}}]}}}}}")),
         ["terminating"] = new(Admin, "finalizers remain", items => items.Add("Namespace", "old",
             "status: {conditions: [{type: NamespaceFinalizersRemaining, status: 'True', message: finalizers remain}]}",
             $"deletionTimestamp: '{GivenItems.Created}'")),
@@ -256,7 +260,8 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
     {
         GivenItems items = [];
         add(items);
-        outlets.Snapshot = new(items, Now, serverProblems: unwatched);
+        var configs = ConfigKeys.Unknown.WithList(Secret.Resource, []);
+        outlets.Snapshot = new(items, Now, webhooks: null, may: null, unwatched, configs);
     }
 
     private async Task<Finished> RunAsync(string user, params string[] arguments)
