@@ -9,7 +9,10 @@ public sealed record Website : Custom<Website, WebsiteSpec, WebsiteStatus>;
 
 public sealed record WebsiteSpec([Description("The text of the page.")] string Html, [Column] int Port = 8090);
 
-public sealed record WebsiteStatus([Column] bool Ready);
+// Helm, Flux and Argo CD wait for the generation, and for the condition Ready.
+public sealed record WebsiteStatus([Column] bool Ready, Condition[] Conditions, long ObservedGeneration = -1);
+
+public sealed record Condition(string Type, string Status);
 
 public sealed class Websites : IReconciler<Website>
 {
@@ -61,6 +64,8 @@ public sealed class Websites : IReconciler<Website>
                 targetPort: {{site.Spec.Port}}
             """);
         var isReady = world.OwnedBy<Deployment>(site).Any(server => server.Status.ReadyReplicas > 0);
-        return new Plan().Own(site, page, server, address).SetStatus(site, site with { Status = new(isReady) });
+        var ready = new Condition("Ready", isReady ? "True" : "False");
+        var status = new WebsiteStatus(isReady, [ready], site.Metadata.Generation);
+        return new Plan().Own(site, page, server, address).SetStatus(site, site with { Status = status });
     }
 }

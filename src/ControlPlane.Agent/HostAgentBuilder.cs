@@ -190,7 +190,12 @@ internal sealed class HostAgentBuilder(
 
     private NodeIdentity CreateIdentity()
     {
-        var runtime = options.Runtime == AgentRuntime.Oci ? "oci" : "process";
+        var runtime = options.Runtime switch
+        {
+            AgentRuntime.Oci => "oci",
+            AgentRuntime.Process => "process",
+            _ => "controlplane",
+        };
         var capacity = options.Capacity ?? HostInspector.Capacity(_data);
         if (options.MemoryCapacityBytes is { } bytes)
         {

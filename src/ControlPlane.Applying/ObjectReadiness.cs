@@ -61,6 +61,7 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
             "jobs.batch" => OfJob(document),
             "databaseservers.controlplane.dev" when !IsObserved(document) => Unseen,
             "databaseservers.controlplane.dev" => OfCondition(document, "Ready") ?? Unseen,
+            "queues.controlplane.dev" => OfCondition(document, "Ready"),
             "pods" => OfPod(document),
             "workflowruns.controlplane.dev" or "volumebackups.controlplane.dev" or "volumerestores.controlplane.dev"
                 or "volumemoves.controlplane.dev" => OfRun(document),

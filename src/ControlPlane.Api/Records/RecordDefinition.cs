@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Resources;
 
@@ -54,6 +55,10 @@ internal static class RecordDefinition
         {
             whole["description"] = text.Description;
         }
+
+        // A new object then has a status that deploy tools read as not observed yet.
+        var observed = whole.Object("properties", "status")!;
+        if (observed.Number("properties", "observedGeneration", "default") < 0) observed["default"] = new JsonObject();
 
         // If no spec field is required, default a missing spec to {} so that its field defaults apply.
         if (wanted["required"] is null) wanted["default"] = new JsonObject();

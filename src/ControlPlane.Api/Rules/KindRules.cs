@@ -95,6 +95,12 @@ public class KindRules
         }
     }
 
+    /// <summary>Sets the conditions that follow from a prepared document. Runs from version level 8 on.</summary>
+    /// <param name="existing">The stored object, or null on create.</param>
+    internal virtual void DeriveConditions(JsonObject document, JsonObject? existing)
+    {
+    }
+
     /// <summary>
     /// Validates everything except metadata and status: first the kind's own rules, then those of its nested types.
     /// </summary>

@@ -25,6 +25,12 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
     /// <summary>The first 100 pruned unknown fields, in document order.</summary>
     public List<UnknownField> Unknown { get; } = [];
 
+    /// <summary>Whether scalars stay as they are. The document must have passed a cleaner without this.</summary>
+    public bool KeepsSpelling { get; init; }
+
+    /// <summary>The first quantities that became strings in spite of <see cref="KeepsSpelling"/>.</summary>
+    public List<(string Path, string Number)> Quoted => field ??= [];
+
     /// <summary>Returns the prefix of every error message.</summary>
     public static string CannotBeHandled(GroupVersionKind kind) =>
         $"{kind.Kind} in version \"{kind.Version}\" cannot be handled as a {kind.Kind}";
@@ -69,7 +75,7 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
             case SchemaType.Any:
                 return node;
             default:
-                return CleanScalar(node, schema);
+                return KeepsSpelling ? QuoteIfNeeded(node, schema) : CleanScalar(node, schema);
         }
     }
 
@@ -116,6 +122,7 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
         for (var i = 0; i < value.Count; i++)
         {
             var (key, node) = value.GetAt(i);
+            if (KeepsSpelling && node is JsonValue) continue;
             _path.PushKey(key);
             var kept = node is null ? ZeroOf(element) : CleanValue(node, element);
             if (!ReferenceEquals(kept, node)) value.SetAt(i, kept);
@@ -134,6 +141,15 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
             if (!ReferenceEquals(kept, node)) value[i] = kept;
             _path.Pop();
         }
+    }
+
+    // Released clients read a quantity that is a number only in a map.
+    private JsonNode QuoteIfNeeded(JsonNode node, SchemaNode schema)
+    {
+        if (schema.Type != SchemaType.Quantity || node.GetValueKind() != JsonValueKind.Number) return node;
+        var number = node.ToJsonString();
+        if (Quoted.Count < DocumentReader.ErrorCountMax) Quoted.Add((_path.ToString(), number));
+        return JsonValue.Create(number);
     }
 
     private JsonNode CleanScalar(JsonNode node, SchemaNode schema)

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
@@ -31,6 +32,9 @@ internal static class ClusterFeatureWarnings
             case { Plural: "persistentvolumeclaims", Group: "" }:
                 CheckClaim(request);
                 break;
+            case { Plural: "queues", Group: "controlplane.dev" }:
+                CheckQueue(request);
+                break;
             case { Plural: "storageclasses", Group: "storage.k8s.io" }
                 when request.Object.Text("volumeBindingMode") == "WaitForFirstConsumer"
                     && request.Object.Text("provisioner") != StorageClass.Local:
@@ -56,6 +60,15 @@ internal static class ClusterFeatureWarnings
         {
             request.Warnings.Add($"spec.metrics: adapters are not read, which prevents scaling down; {remedy}");
         }
+    }
+
+    private static void CheckQueue(AdmissionRequest request)
+    {
+        var parent = request.Object.Text("spec", "parent");
+        if (parent is "" or Queue.DefaultName || request.View.Find(Queue.Resource, null, parent) is not null) return;
+        if (!request.View.IsEnabled(ClusterFeature.QueueParents)) return;
+        request.Warnings.Add($"spec.parent: there is no queue \"{Excerpt.Of(parent, 63)}\"; the pods of this queue "
+            + "wait until it is created");
     }
 
     private static void CheckIngress(AdmissionRequest request)

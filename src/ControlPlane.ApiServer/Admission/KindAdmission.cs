@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -53,6 +54,7 @@ internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
             isFast ? FastRecovery.TolerationSeconds(request.Object!, nodeLoss) : nodeLoss.UnreachableTolerationSeconds)
         {
             RequiresRuntimeClass = isPod && view.IsEnabled(ClusterFeature.RuntimeClasses),
+            AcceptsMissingParent = request.Resource == Queue.Resource && view.IsEnabled(ClusterFeature.QueueParents),
             BeforeWebhooks = request.BeforeWebhooks,
         };
 

@@ -71,6 +71,7 @@ internal sealed class Creation(
         }
 
         Admission.Commit(draft);
+        draft.RestoreSpelling();
         if (!options.DryRun) WriteTraces.Annotate(draft.Document, null, Context.Time);
         var stored = Encode(draft.Document, resource);
         _result = WriteSteps.ToObject(draft.Document, stored, resource);

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.Store.States;
 
@@ -18,6 +19,20 @@ internal sealed class Draft(AdmissionTarget target, WriteRequest request, StoreV
 
     /// <summary>True for a status patch on the fast path: the spec is omitted and the stored one is kept.</summary>
     public bool IsWithoutSpec { get; init; }
+
+    /// <summary>Null unless the spec is stored as written.</summary>
+    public WrittenSpec? Written { get; set; }
+
+    /// <summary>The spec of the old object before it was normalized, if it may be stored as written.</summary>
+    public JsonNode? StoredSpec { get; set; }
+
+    /// <summary>Undoes the normalization of both specs. Call it after admission.</summary>
+    public void RestoreSpelling()
+    {
+        if (Written is null) return;
+        Written.RestoreIn(Document);
+        OldObject?["spec"] = StoredSpec;
+    }
 
     public override void Normalize() => WriteSteps.Renormalize(this);
 }

@@ -109,6 +109,7 @@ internal sealed class Update(
         var existing = request.OldObject!;
         request.IsRemoval = Deletion.IsGone(document, key.Resource);
         Admission.Commit(request);
+        ((Draft)request).RestoreSpelling();
         if (!options.DryRun) WriteTraces.Annotate(document, existing, Context.Time);
         var stored = Encode(document, key.Resource);
         _result = WriteSteps.ToObject(document, stored, key.Resource);

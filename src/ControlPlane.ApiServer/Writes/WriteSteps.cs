@@ -38,8 +38,10 @@ internal static class WriteSteps
         DocumentReader.RequireKind(draft.Document, draft.Resource.Kind);
         RequireMatchingName(draft);
         FieldTracking.RemoveCopied(draft);
+        var sent = SpecToKeep(context, draft);
         Clean(draft);
         Default(context, draft);
+        if (sent is not null) draft.Written = new(draft.Resource, sent, draft.Document["spec"], draft.Warnings);
         if (draft.OldObject is null) RemoveServerMetadata(draft.Document.Metadata());
         FieldTracking.Record(draft, context.Now);
     }
@@ -63,6 +65,7 @@ internal static class WriteSteps
     {
         SetCreateMetadata(context, draft.Document.Metadata(), uid);
         KindTable.RulesOf(draft.Resource).PrepareForCreate(draft.Document, new(context.Now, uid, draft.Caller.Name));
+        DeriveConditions(context, draft);
         Validate(draft);
     }
 
@@ -75,6 +78,7 @@ internal static class WriteSteps
         CarryOverMetadata(metadata, existing.Metadata());
         var writer = new WriteContext(context.Now, metadata.Text("uid"), draft.Caller.Name);
         KindTable.RulesOf(draft.Resource).PrepareForUpdate(draft.Document, existing, draft.Subresource, writer);
+        DeriveConditions(context, draft);
         Validate(draft);
     }
 
@@ -179,8 +183,7 @@ internal static class WriteSteps
         // status write keeps the stored spec as it is.
         if (draft is { OldObject: { } existing, Subresource: not "status", Resource.Custom: null })
         {
-            CanonicalForm.Apply(existing, draft.Resource);
-            rules.Default(existing);
+            NormalizeStored(draft, existing);
         }
 
         var metadata = draft.Document.Metadata();
@@ -193,6 +196,32 @@ internal static class WriteSteps
             metadata["name"] = name;
             if (draft.View.Find(draft.Resource, draft.Namespace, name) is null) return;
         }
+    }
+
+    private static void NormalizeStored(Draft draft, JsonObject existing)
+    {
+        if (WrittenSpec.AppliesTo(draft.Resource))
+        {
+            draft.StoredSpec = existing["spec"]?.DeepClone();
+            WrittenSpec.Normalize(existing, draft.Resource);
+            return;
+        }
+
+        CanonicalForm.Apply(existing, draft.Resource);
+        KindTable.RulesOf(draft.Resource).Default(existing);
+    }
+
+    // The controllers of an earlier release expect the normal form.
+    private static JsonObject? SpecToKeep(PipelineContext context, Draft draft)
+    {
+        if (draft.Subresource is not null || !WrittenSpec.AppliesTo(draft.Resource)) return null;
+        return context.Versions.Floor >= 8 ? draft.Document["spec"]?.DeepClone() as JsonObject : null;
+    }
+
+    private static void DeriveConditions(PipelineContext context, Draft draft)
+    {
+        if (context.Versions.Floor < 8) return;
+        KindTable.RulesOf(draft.Resource).DeriveConditions(draft.Document, draft.OldObject);
     }
 
     private static void Validate(Draft draft)

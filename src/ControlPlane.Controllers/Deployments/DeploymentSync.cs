@@ -1,9 +1,7 @@
-using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Ownership;
@@ -27,6 +25,10 @@ internal sealed class DeploymentSync
     private readonly World _world;
     private readonly RolloutLimits _limits;
     private readonly List<PlannedReplicaSet> _sets;
+    private readonly AutomaticRollback _rollback;
+
+    // The set with the Deployment's template, and the one that gets its replicas. They differ after a rollback.
+    private readonly PlannedReplicaSet? _latest;
     private readonly PlannedReplicaSet? _current;
     private readonly List<PlannedReplicaSet> _old;
 
@@ -43,21 +45,25 @@ internal sealed class DeploymentSync
         _sets = [.. sets.Select(set => new PlannedReplicaSet(set)).OrderBy(set => set.Set.Metadata.CreationTimestamp)
             .ThenBy(set => set.Name, StringComparer.Ordinal)];
         // Version 0.1 created separate sets for templates that differ only in empty values. The newest has the pods.
-        _current = _sets.Where(set => Templates.AreEqual(set.Set.Spec.Template, deployment.Spec.Template))
+        _latest = _sets.Where(set => Templates.AreEqual(set.Set.Spec.Template, deployment.Spec.Template))
             .MaxBy(set => Revisions.Of(set.Set));
+        _rollback = new(plan, deployment, _latest, _sets, world);
+        _current = _rollback.Substitute ?? _latest;
         _old = [.. _sets.Where(set => set != _current)];
     }
 
     private DeploymentSpec Spec => _deployment.Spec;
 
+    private bool IsRolledBack => _current != _latest;
+
     private bool HasDeadline => Spec.ProgressDeadlineSeconds is { } seconds && seconds != int.MaxValue;
 
     /// <summary>Updates only the status, for a Deployment that must not change its ReplicaSets.</summary>
-    public void UpdateCounts() => UpdateStatus(new(_deployment, _limits, _current, _sets, _world.Now));
+    public void UpdateCounts() => UpdateStatus(new(_deployment, _limits, _latest, _sets, _world.Now));
 
     public void Decide()
     {
-        if (_current is not null) SyncRevision(_current);
+        if (_current is not null && !IsRolledBack) SyncRevision(_current);
         if (Spec.Paused == true || IsBeingScaled)
         {
             ScaleProportionally();
@@ -183,12 +189,17 @@ internal sealed class DeploymentSync
     {
         Write();
         var status = CalculateStatus();
+        if (!IsRolledBack) FollowProgress(status);
+        UpdateStatus(status);
+    }
+
+    private void FollowProgress(RolloutStatus status)
+    {
         if (status.IsComplete) CleanUp();
         status.EvaluateProgress(_current?.Set);
-        if (status.HasTimedOut) RollBack();
-        else if (status.IsComplete) MarkCompleted();
+        if (status.HasTimedOut) _rollback.Start();
+        else if (status.IsComplete) _rollback.MarkCompleted();
         if (status.DeadlineIn is { } left) _plan.RequeueAfter(left);
-        UpdateStatus(status);
     }
 
     private void CreateReplicaSet(int replicas)
@@ -258,12 +269,9 @@ internal sealed class DeploymentSync
     private void SetDeploymentRevision(long revision)
     {
         if (Revisions.Of(_deployment) == revision) return;
-        var patch = AnnotationPatch(Revisions.Revision, Revisions.Format(revision));
+        var patch = AnnotationPatch.Of(Revisions.Revision, Revisions.Format(revision));
         _plan.Independently("record revision", () => _plan.Patch(_deployment, patch));
     }
-
-    private static JsonObject AnnotationPatch(string name, string value) =>
-        new() { ["metadata"] = new JsonObject { ["annotations"] = new JsonObject { [name] = value } } };
 
     // One group, because a set may shrink only if another has grown, and the reverse.
     private void Write()
@@ -289,7 +297,7 @@ internal sealed class DeploymentSync
 
     private void CleanUp()
     {
-        if (_failure is not null) return;
+        if (_failure is not null || IsRolledBack) return;
         var limit = Spec.RevisionHistoryLimit ?? 10;
         var kept = _old.Where(set => !set.Set.Metadata.IsBeingDeleted).OrderBy(set => Revisions.Of(set.Set))
             .ThenBy(set => set.Name, StringComparer.Ordinal).ToList();
@@ -305,38 +313,19 @@ internal sealed class DeploymentSync
         }
     }
 
-    private bool RollsBack =>
-        _deployment.Metadata.Annotations?.GetValueOrDefault(Revisions.RollbackOnFailure) == "true";
-
-    private void MarkCompleted()
-    {
-        if (!RollsBack || _current is null || IsMarked(_current)) return;
-        var patch = AnnotationPatch(Revisions.Completed, "true");
-        _plan.Independently("mark completed", () => _plan.Patch(_current.Set, patch));
-    }
-
-    private static bool IsMarked(PlannedReplicaSet set) =>
-        set.Set.Metadata.Annotations?.GetValueOrDefault(Revisions.Completed) == "true";
-
-    // Rolls back only to a template that has completed a rollout, and never away from one, so two broken templates
-    // cannot alternate forever.
-    private void RollBack()
-    {
-        if (!RollsBack || _current is null || IsMarked(_current)) return;
-        if (_old.Where(IsMarked).MaxBy(set => Revisions.Of(set.Set)) is not { } good) return;
-        var template =
-            MergePatch.Between(Templates.WithoutHash(Spec.Template), Templates.WithoutHash(good.Set.Spec.Template));
-        _plan.Independently("roll back", () => _plan
-            .Patch(_deployment, new() { ["spec"] = new JsonObject { ["template"] = template } })
-            .Event(_deployment, "Warning", "DeploymentRollback",
-                $"Rolled back from revision {Revisions.Of(_current.Set)} to {Revisions.Of(good.Set)}: "
-                + $"the rollout made no progress in {Spec.ProgressDeadlineSeconds} s"));
-    }
-
     private RolloutStatus CalculateStatus()
     {
-        var status = new RolloutStatus(_deployment, _limits, _current, _sets, _world.Now);
-        UpdatePausedCondition(status);
+        var status = new RolloutStatus(_deployment, _limits, _latest, _sets, _world.Now);
+        if (IsRolledBack)
+        {
+            status.SetRolledBack(_rollback.Message);
+        }
+        else
+        {
+            status.EndRollback();
+            UpdatePausedCondition(status);
+        }
+
         if (_failure is var (reason, message)) status.Set("ReplicaFailure", "True", reason, message);
         else status.PropagateReplicaFailure(_current is null ? _old : [_current]);
         if (_current is not null && HasDeadline && _deployment.Status.Conditions.Find(Progressing) is null

@@ -78,6 +78,21 @@ internal sealed class RolloutStatus
             });
     }
 
+    /// <summary>Reports a failed rollout for as long as the last good revision runs in its place.</summary>
+    public void SetRolledBack(string message)
+    {
+        Set(Progressing, "False", "ProgressDeadlineExceeded", message);
+        Set(Revisions.RolledBack, "True", "ProgressDeadlineExceeded", message);
+    }
+
+    /// <summary>Gives the rollout that follows a rollback its own deadline. Does nothing otherwise.</summary>
+    public void EndRollback()
+    {
+        if (_conditions.Find(Revisions.RolledBack) is not { } rollback) return;
+        _conditions = _conditions.Remove(rollback);
+        Set(Progressing, "True", "ReplicaSetUpdated", $"Deployment \"{_deployment.Metadata.Name}\" is progressing.");
+    }
+
     /// <summary>Updates the Progressing condition, unless the Deployment has no progress deadline.</summary>
     /// <param name="current">The set with the current template, or null.</param>
     public void EvaluateProgress(ReplicaSet? current)

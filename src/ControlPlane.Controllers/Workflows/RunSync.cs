@@ -60,6 +60,9 @@ internal sealed class RunSync(WorkflowRun run, World world)
                 CompletionTime = isFinished ? world.Now : null,
                 Steps = [.. results],
                 Items = [.. _items],
+
+                // The API server derives them from the phase.
+                Conditions = run.Status.Conditions,
             },
         });
     }

@@ -69,6 +69,7 @@ internal static class CommonSteps
             ["kind"] = kind.Kind,
             ["name"] = owner.Name,
             ["uid"] = owner.Uid,
+            ["blockOwnerDeletion"] = true,
         });
         return document;
     }

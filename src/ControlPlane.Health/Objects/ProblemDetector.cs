@@ -52,7 +52,7 @@ internal static class ProblemDetector
         problems = OnePerObject(
         [
             .. problems, .. WarningProblems.Of(cluster), .. DeletionProblems.Of(cluster), .. PortProblems.Of(cluster),
-            .. ConfigProblems.Of(cluster),
+            .. ConfigProblems.Of(cluster), .. QueueProblems.Of(cluster),
         ]);
         return
         [

@@ -57,7 +57,7 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
         if (current is Job { IsFailed: true } failed) return OfFailedJob(workload, failed, WorstOf(problems).Problem);
         var found = OfPods(workload, problems);
         if (found is { Rank: not ProblemRank.Warning }) return found;
-        return OfFailedCreate(workload) ?? found ?? OfDeadline(workload) ?? OfStart(workload);
+        return OfFailedCreate(workload) ?? OfRollback(workload) ?? found ?? OfDeadline(workload) ?? OfStart(workload);
 
         bool BlocksSuccessor(Pod pod) =>
             (current is StatefulSet || jobs?.Exists(job => WaitsFor(job, pod)) == true) && LostSince(pod) is not null;
@@ -188,6 +188,18 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
         var (done, wanted) = new WorkItem(item, [], []).Progress;
         if (item.View is not Job job) return done < wanted;
         return !job.IsFinished && job.Status.Active < Math.Min(job.Spec.Parallelism ?? 1, wanted - done);
+    }
+
+    // Its pods work, but are not what was applied.
+    private static ClusterProblem? OfRollback(WorkItem workload)
+    {
+        const string What = "was rolled back";
+        var rollback = (workload.Item.View as Deployment)?.Status.Conditions.Find(Revisions.RolledBack);
+        if (rollback is not { IsTrue: true }) return null;
+        var key = workload.Item.Key;
+        var reason = $"{rollback.Message}. It stays there until its template changes.";
+        var since = rollback.LastTransitionTime ?? workload.Item.Metadata.CreationTimestamp;
+        return new(key, RankOf(workload, What), What, reason, null, NextSteps.Describe(key), since);
     }
 
     // No pod shows a failure, as when an init container never exits. `apply --wait` fails on the same condition.

@@ -48,9 +48,14 @@ public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServe
             shown => shown.Contains("Rolled back from revision 2 to 1"));
         Assert.Contains(
             "deployment/web", await RunAsync("get", "events", "--field-selector", "reason=DeploymentRollback"));
-        Assert.Equal("sleep 3600", await RunAsync(
+        await Eventually.BecomesAsync(
+            () => RunAsync("get", "pods", "-o", "jsonpath={.items[*].spec.containers[0].args[0]}"),
+            commands => commands == "sleep 3600");
+        Assert.Equal("exit 3", await RunAsync(
             "get", "deployment", "web", "-o", "jsonpath={.spec.template.spec.containers[0].args[0]}"));
-        await Eventually.BecomesAsync(() => RunAsync("get", "deployment", "web"), shown => shown.Contains("1/1"));
+
+        await kubectl.OkWithInputAsync(Web.Replace("3600", "3601"), "-n", space, "apply", "--server-side", "-f", "-");
+        await RunAsync("rollout", "status", "deployment/web");
         await kubectl.OkAsync("delete", "namespace", space);
     }
 

@@ -111,9 +111,9 @@ public sealed class HostVerdictTests(ITestOutputHelper output) : ShopHosts(outpu
             """);
         while (!deploy.IsCompleted) await admin.RunAsync(0, null, "status", "--check", "-n", "default");
         await deploy;
-        await RunAsync("""
+        await RunAsync($"""
             kubectl scale statefulset blog-postgres --replicas 0
-            kubectl wait --for delete pod/blog-postgres-0 --timeout 5m
+            kubectl wait --for delete pod/blog-postgres-0 {TestTimeout.Flag}
             """);
     }
 

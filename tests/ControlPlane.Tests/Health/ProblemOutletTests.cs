@@ -52,6 +52,10 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
         [nameof(ConfigProblems)] = new(Team, "Secret token is missing", items => items.Add("CronJob", "ns/c",
             "spec: {schedule: '0 2 * * *', jobTemplate: {spec: {template: {spec: "
             + "{volumes: [{secret: {secretName: token}}]}}}}}")),
+        [nameof(QueueProblems)] = new(Admin, "There is no queue research", items =>
+            items.Add("Queue", "nlp", "spec: {parent: research}")),
+        ["rolled back"] = new(Team, "from revision 2 to 1", items => items.Add("Deployment", "ns/d",
+            "status: {conditions: [{type: RolledBack, status: 'True', message: from revision 2 to 1}]}")),
         ["terminating"] = new(Admin, "finalizers remain", items => items.Add("Namespace", "old",
             "status: {conditions: [{type: NamespaceFinalizersRemaining, status: 'True', message: finalizers remain}]}",
             $"deletionTimestamp: '{GivenItems.Created}'")),

@@ -164,6 +164,14 @@ public sealed record ClusterFeature(string Name, string Description)
         "Mark a node as not ready while its host lacks the `--node-ip` that it once held",
         check: "Its pods are evicted as from an unreachable node. Run `doctor --host` on each host first");
 
+    internal static ClusterFeature KeepTemplate { get; } = Add(ProductRelease.V07, "keep-template",
+        "Roll a Deployment back by scaling its ReplicaSets, and leave its template alone",
+        check: "Its rollout then stays failed until the template changes. Apps of `deploy` are not affected");
+
+    internal static ClusterFeature QueueParents { get; } = Add(ProductRelease.V07, "queue-parents",
+        "Accept a Queue whose parent is missing, and let its pods wait for that parent",
+        check: "New pods of a queue whose parent was deleted then wait. `status` lists those queues");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

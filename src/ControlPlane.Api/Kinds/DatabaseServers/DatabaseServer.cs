@@ -22,6 +22,9 @@ internal sealed record DatabaseServer : IResource<DatabaseServer>
     public DatabaseServerSpec Spec { get; init => field = value ?? new(); } = new();
 
     public DatabaseServerStatus Status { get; init => field = value ?? new(); } = new();
+
+    static DatabaseServer IResource<DatabaseServer>.Read(ResourceObject item) =>
+        WrittenSpec.Read<DatabaseServer>(item);
 }
 
 /// <summary>The settings of a database.</summary>

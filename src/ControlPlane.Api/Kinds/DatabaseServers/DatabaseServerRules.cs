@@ -22,6 +22,13 @@ internal sealed class DatabaseServerRules() : KindRules(hasStatus: true, hasGene
         ("member", DatabaseAction.Rebuild), ("image", DatabaseAction.Restart),
     ];
 
+    // After a change of the spec, observedGeneration shows that the condition is out of date.
+    public override void PrepareForCreate(JsonObject document, in WriteContext context)
+    {
+        base.PrepareForCreate(document, context);
+        ReadyConditions.SetPending(document);
+    }
+
     internal override void Check(ObjectCheck document)
     {
         var spec = document.ChildOrEmpty("spec");

@@ -24,6 +24,12 @@ internal static class Revisions
     /// </summary>
     public const string RollbackOnFailure = "controlplane.dev/rollback-on-failure";
 
+    /// <summary>On a ReplicaSet, the revision in which it failed and was replaced by the last good one.</summary>
+    public const string Failed = "controlplane.dev/rollout-failed";
+
+    /// <summary>The condition of a Deployment that runs the last good revision instead of its template.</summary>
+    public const string RolledBack = "RolledBack";
+
     /// <summary>On a Deployment, a failed revision to delete from its history once it has no pods.</summary>
     public const string Discarded = "controlplane.dev/discarded-revision";
 
@@ -35,7 +41,7 @@ internal static class Revisions
     private static readonly HashSet<string> NotCopied =
         ["kubectl.kubernetes.io/last-applied-configuration", Revision, History, DesiredReplicas, MaxReplicas,
             "deprecated.deployment.rollback.to", RollbackOnFailure, TraceAnnotation.Name,
-            Discarded, ReleaseUndo, ReleasePending];
+            Discarded, ReleaseUndo, ReleasePending, Completed, Failed];
 
     /// <summary>Returns the object's revision, or 0 if it has none.</summary>
     public static long Of(IResource item) => Number(item, Revision) ?? 0;

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using ControlPlane.Api.Facts;
@@ -127,6 +128,10 @@ internal sealed record QueueStatus
     [Field(Since = 7)]
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Entitled { get; init; }
+
+    /// <summary>For a queue with a parent: Ready is false while its pods wait for a missing ancestor.</summary>
+    [Field(Since = 8, Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
+    public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
 /// <summary>The capacity that all queues share.</summary>

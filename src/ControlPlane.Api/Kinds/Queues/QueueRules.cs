@@ -23,7 +23,7 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         spec.Default("borrowing", true);
     }
 
-    // The parent must exist and must not form a cycle.
+    // The parent must not form a cycle.
     public override void Admit(JsonObject document, bool isNew, Surroundings others)
     {
         var name = document.Text("metadata", "name");
@@ -31,7 +31,7 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         // Skip an unchanged parent. It may have been deleted since, which must not block other updates.
         if (parent.Length == 0 || ParentOf(name) == parent) return;
         var spec = ObjectCheck.Of(document).ChildOrEmpty("spec");
-        if (others.Find(Queue.Resource, null, parent) is null && parent != name)
+        if (others.Find(Queue.Resource, null, parent) is null && parent != name && !others.AcceptsMissingParent)
         {
             spec.Invalid("parent", "there is no such queue; create it first");
         }
@@ -49,6 +49,13 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         spec.ThrowIfInvalid(Queue.Resource.Kind, name);
 
         string? ParentOf(string queue) => others.Find(Queue.Resource, null, queue)?.Text("spec", "parent");
+    }
+
+    // The scheduler reports whether the ancestors exist.
+    internal override void DeriveConditions(JsonObject document, JsonObject? existing)
+    {
+        var parent = document.Text("spec", "parent");
+        if (parent.Length > 0 && parent != existing.Text("spec", "parent")) ReadyConditions.SetPending(document);
     }
 
     internal override void Check(ObjectCheck document)

@@ -21,6 +21,9 @@ internal class VolumeCopyRules() : KindRules(hasStatus: true)
     internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource) =>
         updated.Immutable(existing, "spec");
 
+    internal override void DeriveConditions(JsonObject document, JsonObject? existing) =>
+        ReadyConditions.SetFromPhase(document, document.TextOrNull("status", "phase"));
+
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [
         Cell.Name(document),

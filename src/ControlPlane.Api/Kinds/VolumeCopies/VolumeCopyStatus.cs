@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
+using ControlPlane.Api.Facts;
+using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.VolumeCopies;
 
@@ -38,6 +40,10 @@ internal sealed record VolumeCopyStatus
 
     /// <summary>The access modes of a backup's claim.</summary>
     public ImmutableArray<string> AccessModes { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>Ready is true once it has succeeded, and Stalled once it has failed.</summary>
+    [Field(Since = 8, Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
+    public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
 [JsonSerializable(typeof(VolumeBackup))]

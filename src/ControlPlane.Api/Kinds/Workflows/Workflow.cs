@@ -33,6 +33,8 @@ public sealed record Workflow : IResource<Workflow>
 
     public WorkflowStatus Status { get; init => field = value ?? new(); } = new();
 
+    static Workflow IResource<Workflow>.Read(ResourceObject item) => WrittenSpec.Read<Workflow>(item);
+
     /// <summary>Returns null if it is suspended, has no schedule, or this host lacks its time zone.</summary>
     public CronClock? CreateClock() =>
         Spec is { Suspend: not true, Schedule: { Length: > 0 } text } && TimeZones.TryFind(Spec.TimeZone, out var zone)

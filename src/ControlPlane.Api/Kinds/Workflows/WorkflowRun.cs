@@ -25,6 +25,8 @@ public sealed record WorkflowRun : IResource<WorkflowRun>
 
     public WorkflowRunStatus Status { get; init => field = value ?? new(); } = new();
 
+    static WorkflowRun IResource<WorkflowRun>.Read(ResourceObject item) => WrittenSpec.Read<WorkflowRun>(item);
+
     /// <summary>Whether all steps have ended and no retry is requested.</summary>
     [JsonIgnore]
     public bool IsFinished =>
@@ -77,6 +79,10 @@ public sealed record WorkflowRunStatus
     /// <summary>The state of each item of the steps that fan out.</summary>
     [Field(Since = 4)]
     public ImmutableArray<WorkflowStepStatus> Items { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>Ready is true once the attempt has succeeded, and Stalled once it has failed.</summary>
+    [Field(Since = 8, Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
+    public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
 /// <summary>The state of one step.</summary>

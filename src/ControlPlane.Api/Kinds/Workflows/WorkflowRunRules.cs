@@ -16,6 +16,13 @@ internal sealed class WorkflowRunRules() : StepRules(nameLengthMax: 63)
         document.ObjectOrNew("spec").Default("attempt", 1);
     }
 
+    internal override void DeriveConditions(JsonObject document, JsonObject? existing)
+    {
+        // After a retry, the status is of the previous attempt.
+        var isCurrent = document.Number("status", "attempt") == (document.Number("spec", "attempt") ?? 1);
+        ReadyConditions.SetFromPhase(document, isCurrent ? document.TextOrNull("status", "phase") : null);
+    }
+
     internal override void CheckCreate(ObjectCheck document) => document.ChildOrEmpty("spec").Positive("attempt");
 
     internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource)

@@ -167,7 +167,8 @@ internal sealed class UsageLedger(ControllerContext context)
     {
         if (uptime - _usersSampledAt < UserSampleInterval) return;
         _usersSampledAt = uptime;
-        _heldByUsers = state.Queues.All.Where(queue => queue.HasSubmitters && state.RecordsUsers && state.HasLevel7)
+        var recordsUsers = state.Features.RecordsUsers && state.HasLevel7;
+        _heldByUsers = state.Queues.All.Where(queue => queue.HasSubmitters && recordsUsers)
             .ToDictionary(queue => queue.Name, queue => HeldByUsersOf(state, queue));
     }
 

@@ -74,7 +74,7 @@ internal sealed class CapacityReservation(TimeProvider time)
         LastingPods LastingPodsFor(ScheduledPod pod, StallKey key)
         {
             var isGang = pod.Gang?.StartsWith is not null;
-            var outlastedAt = state.HasLastingReservations ? _stalls.Of(key).OutlastedAt : null;
+            var outlastedAt = state.Features.HasLastingReservations ? _stalls.Of(key).OutlastedAt : null;
             if (lastingPods.TryGetValue((isGang, outlastedAt), out var known)) return known;
             return lastingPods[(isGang, outlastedAt)] = new(state, isGang, outlastedAt);
         }
@@ -127,7 +127,8 @@ internal sealed class CapacityReservation(TimeProvider time)
     // Also notes any progress.
     private bool HasExpired(ClusterState state, Attempt attempt)
     {
-        if (!state.HasLastingReservations) return time.GetElapsedTime(attempt.ProgressAt) >= ReservationTimeout;
+        var isLasting = state.Features.HasLastingReservations;
+        if (!isLasting) return time.GetElapsedTime(attempt.ProgressAt) >= ReservationTimeout;
         var missing = ReservedCapacity.MissingShareIn(state);
         attempt.IsDisplaced = missing > attempt.LeastMissing;
         if (missing < attempt.LeastMissing)
@@ -143,7 +144,7 @@ internal sealed class CapacityReservation(TimeProvider time)
 
     private void Expire(ClusterState state)
     {
-        if (state.HasLastingReservations && _attempt is { } attempt)
+        if (state.Features.HasLastingReservations && _attempt is { } attempt)
         {
             _stalls.Add(attempt.Key, attempt.LastAssignedAt, attempt.IsDisplaced);
         }

@@ -32,7 +32,7 @@ internal sealed class LastingPods(ClusterState state, bool isForGang, long? outl
     /// <summary>Returns how much of a queue's limit will not become free.</summary>
     public double Under(QueueNode limited, int resource)
     {
-        if (!state.HasLastingReservations) return 0;
+        if (!state.Features.HasLastingReservations) return 0;
         if (_underLimit.TryGetValue((limited, resource), out var known)) return known;
         return _underLimit[(limited, resource)] = state.Queues.All.Where(queue => limited.Contains(queue.Node))
             .SelectMany(queue => queue.Assigned).Where(Includes)
@@ -45,7 +45,8 @@ internal sealed class LastingPods(ClusterState state, bool isForGang, long? outl
         // Termination can be endless too: a grace period has no upper bound, and a pod on a lost node never exits.
         if (pod.AssignedAt <= outlastedAt) return true;
         if (pod.IsTerminating) return false;
-        if (state.HasLastingReservations && pod.IsService && (!isForGang || outlastedAt is not null)) return true;
+        var isOutlasting = pod.IsService && (!isForGang || outlastedAt is not null);
+        if (state.Features.HasLastingReservations && isOutlasting) return true;
         if (!pod.IsService || pod.Pod.As<Pod>().Metadata.ControllerRef is not { } owner) return false;
         return !isForGang || owner.Kind == "DaemonSet";
     }

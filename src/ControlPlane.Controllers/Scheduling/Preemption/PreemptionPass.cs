@@ -121,7 +121,7 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
     private bool IsBehindHolder(PreemptingPod pod)
     {
         var holder = state.Reserving.First();
-        return state.HasLastingReservations && pod.Queue == holder.Queue.Node && !pod.IsService
+        return state.Features.HasLastingReservations && pod.Queue == holder.Queue.Node && !pod.IsService
             && !pod.Outranks(holder.Priority, holder.IsCritical);
     }
 

@@ -158,12 +158,12 @@ internal sealed class Preemptor(ControllerContext context, UnschedulableReporter
             ? "a higher priority pod" : $"a {claimant.Kind} of queue \"{claimant.Queue.Name}\"";
         var message = $"default-scheduler: preempting to accommodate {purpose}";
         List<(string Type, string Reason)> conditions = [("DisruptionTarget", PreemptionReason)];
-        if (state.MarksReclaimed && victim.Queue != claimant.Queue)
+        if (state.Features.MarksReclaimed && victim.Queue != claimant.Queue)
         {
             conditions.Add((Reclaiming.ReclaimedCondition, PreemptionReason));
         }
 
-        if (state.KeepsGangsWhole && victim.Gang?.DisruptedWith is not null)
+        if (state.Features.KeepsGangsWhole && victim.Gang?.DisruptedWith is not null)
         {
             conditions.Add((GangStop.Condition, victim.IsCompanion ? GangStop.MemberLost : PreemptionReason));
         }

@@ -24,7 +24,9 @@ internal sealed class ReservationLine(ClusterState state)
         var gangs = state.Gangs.All.Where(gang => gang.IsReady).Select(gang => gang.First!)
             .Where(pod => pod.Queue.Node is not null && include(pod))
             .Where(pod => !(HasRivalAhead(pod) || HasColleagueAhead(pod)) || IsOvertaken(pod, served));
-        var queues = state.HasLastingReservations ? state.Queues.All : state.Queues.All.Except(state.Revocable.Queues);
+        var queues = state.Features.HasLastingReservations
+            ? state.Queues.All
+            : state.Queues.All.Except(state.Revocable.Queues);
         return gangs.Concat(queues.SelectMany(queue => OvertakenIn(queue, served)).Where(include));
     }
 
@@ -51,7 +53,7 @@ internal sealed class ReservationLine(ClusterState state)
         if (queue.Waiting.Count == 0 || queue.Node is null) return [];
         var since = queue.LastPlacement?.Sequence ?? 0;
         var later = served.FindAll(other => other.LastPlacement?.Sequence > since && MayPrecede(queue, other));
-        if (state.HasLastingReservations && queue.LastPlacement is not null) later.Add(queue);
+        if (state.Features.HasLastingReservations && queue.LastPlacement is not null) later.Add(queue);
         if (later.Count == 0) return [];
         return queue.Waiting.Where(pod => pod.Gang?.StartsWith is null).DistinctBy(pod => (pod.Class, pod.Submitter))
             .Where(pod => state.Promotion.FindHold(pod) is null)
@@ -90,7 +92,7 @@ internal sealed class ReservationLine(ClusterState state)
     private bool IsInWayOf(PodPlacement placement, ScheduledPod pod)
     {
         var limited = state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests)?.Queue;
-        if (state.HasLastingReservations && limited?.Contains(placement.Pod.Queue.Node) == true) return true;
+        if (state.Features.HasLastingReservations && limited?.Contains(placement.Pod.Queue.Node) == true) return true;
         var isGang = pod.Gang?.StartsWith is not null;
         return (isGang || limited is null) && pod.Class.IsAdmittedBy(state.Nodes, placement.Row);
     }
@@ -125,7 +127,7 @@ internal sealed class ReservationLine(ClusterState state)
     // A Job creates its next pod only when one finishes, so its queue can have a backlog without a pending pod.
     private IEnumerable<(QueueNode Queue, PodClass Class)> RunningRivalsOf(PodClass wanted)
     {
-        if (!state.HasLastingReservations) yield break;
+        if (!state.Features.HasLastingReservations) yield break;
         foreach (var queue in state.Queues.All)
         {
             if (queue is not { Node: { } node, LastPlacement.Pod: { IsService: false, NodeName: not null } last })

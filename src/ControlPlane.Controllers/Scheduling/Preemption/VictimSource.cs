@@ -21,7 +21,7 @@ internal sealed class VictimSource : IVictimSource
         _state = state;
         _preemptor = preemptor;
         _pass = pass;
-        Groups = new(preemptor, pod => state.Budgets.Of(pod.Pod.As<Pod>()).Any(), state.KeepsGangsWhole);
+        Groups = new(preemptor, pod => state.Budgets.Of(pod.Pod.As<Pod>()).Any(), state.Features.KeepsGangsWhole);
     }
 
     public GroupVictims Groups { get; }

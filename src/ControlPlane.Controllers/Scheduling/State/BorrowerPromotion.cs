@@ -16,7 +16,8 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
     /// <summary>Ends the holds if capacity was freed since the last <see cref="AfterRounds"/>.</summary>
     public void BeforeRounds()
     {
-        if (!state.PromotesBorrowers || _availabilityVersion != state.Nodes.AvailabilityVersion) _holds.Clear();
+        var isStale = _availabilityVersion != state.Nodes.AvailabilityVersion;
+        if (!state.Features.PromotesBorrowers || isStale) _holds.Clear();
     }
 
     /// <summary>Keeps the holds, although taking placements back has counted as freeing capacity.</summary>
@@ -42,7 +43,7 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
     /// <returns>Whether any was taken back, so that another round may place more.</returns>
     public bool Protect(List<ScheduledPod> placed)
     {
-        if (!state.PromotesBorrowers || !state.Queues.Tree.HasRevocableUsage) return false;
+        if (!state.Features.PromotesBorrowers || !state.Queues.Tree.HasRevocableUsage) return false;
         var takenBack = new List<(ScheduledPod Pod, string NodeName)>();
         var hasPromoted = false;
         // The last in its queue's order yields first. A gang cannot give up one of its pods.

@@ -37,7 +37,6 @@ internal sealed partial class ClusterState
     private readonly VacatedCapacity _vacated;
     private long _version;
     private long _holdersVersion;
-    private bool _allowsLevel7;
     private int _selectionsMax = SpareSelectionsMax;
 
     // All tracked pods by UID. The other collections index the pods on a node (which may not be known yet) and those
@@ -114,26 +113,13 @@ internal sealed partial class ClusterState
     /// <summary>Whether <see cref="ClusterFeature.Reclaim"/> is enabled.</summary>
     public bool Reclaims { get; private set; }
 
-    /// <summary>Whether <see cref="ClusterFeature.JobReclaim"/> is enabled.</summary>
-    public bool MarksReclaimed { get; private set; }
-
-    /// <summary>Whether <see cref="ClusterFeature.LastingReservations"/> is enabled.</summary>
-    public bool HasLastingReservations { get; private set; }
-
-    /// <summary>Whether <see cref="ClusterFeature.BorrowerPromotion"/> is enabled.</summary>
-    public bool PromotesBorrowers { get; private set; }
-
-    /// <summary>Whether <see cref="ClusterFeature.RebalanceReplicas"/> is enabled.</summary>
-    public bool RebalancesReplicas { get; private set; }
+    public SchedulerFeatures Features { get; private set; }
 
     /// <summary>Whether the API accepts the fields of version level 7.</summary>
-    public bool HasLevel7 => _allowsLevel7 && StoredUsage.VersionFloor >= 7;
+    public bool HasLevel7 => Features.AllowsLevel7 && StoredUsage.VersionFloor >= 7;
 
-    /// <summary>Whether <see cref="ClusterFeature.WholeGangs"/> is enabled.</summary>
-    public bool KeepsGangsWhole { get; private set; }
-
-    /// <summary>Whether <see cref="ClusterFeature.UsageByUser"/> is enabled.</summary>
-    public bool RecordsUsers { get; private set; }
+    /// <summary>Whether the fields of version level 8 may be written.</summary>
+    public bool HasLevel8 => Features.AllowsLevel8 && StoredUsage.VersionFloor >= 8;
 
     /// <summary>The highest <see cref="ScheduledPod.AssignedAt"/> so far.</summary>
     public long LastAssignedAt => _lastArrival;
@@ -208,21 +194,17 @@ internal sealed partial class ClusterState
     public void SetFeatures(ResourceObject? switches)
     {
         var settings = ClusterSettings.Of(switches?.As<ConfigMap>());
+        Features = new(settings);
         var reclaimed = Reclaims;
         IsolatesTenants = settings.IsEnabled(ClusterFeature.TenantIsolation);
         Reclaims = settings.IsEnabled(ClusterFeature.Reclaim);
         _classes.SpreadsReplicas = settings.IsEnabled(ClusterFeature.SpreadReplicas);
         _classes.BalancesServices = settings.IsEnabled(ClusterFeature.BalanceServices);
-        RebalancesReplicas = settings.IsEnabled(ClusterFeature.RebalanceReplicas);
-        MarksReclaimed = settings.IsEnabled(ClusterFeature.JobReclaim);
-        HasLastingReservations = settings.IsEnabled(ClusterFeature.LastingReservations);
-        PromotesBorrowers = settings.IsEnabled(ClusterFeature.BorrowerPromotion);
-        RecordsUsers = settings.IsEnabled(ClusterFeature.UsageByUser);
-        KeepsGangsWhole = settings.IsEnabled(ClusterFeature.WholeGangs);
         StoredUsage.IsEnabled = settings.IsEnabled(ClusterFeature.VersionLevel6);
-        _allowsLevel7 = settings.IsEnabled(ClusterFeature.VersionLevel7);
+        var heldOrphans = Queues.HoldsOrphans;
+        Queues.HoldsOrphans = settings.IsEnabled(ClusterFeature.QueueParents);
         Volumes?.EnforcesSinglePod = settings.IsEnabled(ClusterFeature.VolumeScheduling);
-        if (Reclaims != reclaimed) _version++;
+        if (Reclaims != reclaimed || Queues.HoldsOrphans != heldOrphans) _version++;
     }
 
     /// <summary>Returns the queue whose guarantee a pending pod can enforce against borrowers, or null.</summary>

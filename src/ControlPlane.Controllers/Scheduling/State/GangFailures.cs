@@ -46,7 +46,7 @@ internal sealed class GangFailures(ClusterState state)
     {
         foreach (var (gang, hasFailed) in _losses)
         {
-            if (!state.KeepsGangsWhole || gang.DisruptedWith is not { } whole) continue;
+            if (!state.Features.KeepsGangsWhole || gang.DisruptedWith is not { } whole) continue;
             var path = gang.SelfAndAncestors.TakeWhile(part => part != whole.Parent);
             if (hasFailed || path.Any(part => part.IsPartial)) Stop(whole);
             foreach (var part in whole.SelfAndDescendants)

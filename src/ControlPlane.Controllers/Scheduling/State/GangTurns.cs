@@ -14,14 +14,16 @@ internal static class GangTurns
     private static readonly TimeSpan WaitMin = TimeSpan.FromSeconds(10);
 
     /// <summary>Changes once a minute while there are gangs, so that the end of a turn is noticed.</summary>
-    public static long PeriodOf(ClusterState state) => state.HasLastingReservations && state.Gangs.All.Count > 0
+    public static long PeriodOf(ClusterState state) =>
+        state.Features.HasLastingReservations && state.Gangs.All.Count > 0
         ? state.Usage.Now.UtcTicks / TimeSpan.TicksPerMinute
         : 0;
 
     /// <summary>Returns how many pods a queue loses with this one, if an equal queue's Job claims it.</summary>
     public static int UnitSizeOf(ClusterState state, ScheduledPod pod)
     {
-        if (pod.Gang is not { Group: not null } gang || pod.IsService || !state.HasLastingReservations) return 1;
+        if (!state.Features.HasLastingReservations) return 1;
+        if (pod.Gang is not { Group: not null } gang || pod.IsService) return 1;
         if (pod.IsReserving) return state.Reserving.Count;
         if (gang.AssignedCount > gang.MinCount) return 1;
         var view = pod.Pod.As<Pod>();

@@ -29,6 +29,21 @@ internal sealed class QueueMap
 
     public QueueTree Tree { get; private set; }
 
+    /// <summary>Whether a queue with a missing ancestor is left out of the tree, so that its pods wait.</summary>
+    public bool HoldsOrphans
+    {
+        get;
+        set
+        {
+            _isStale |= field != value;
+            field = value;
+        }
+    }
+
+    /// <summary>The names of the queues that name a parent.</summary>
+    public IEnumerable<string> Children =>
+        _specs.Where(queue => !string.IsNullOrEmpty(queue.Value.Parent)).Select(queue => queue.Key);
+
     /// <summary>The queues that have or had pods.</summary>
     public IReadOnlyCollection<PodQueue> All => _queues.Values;
 
@@ -52,6 +67,10 @@ internal sealed class QueueMap
             RunTimeMaxSeconds = RunTimeLimits.Of(name, one => _specs.GetValueOrDefault(one)).MaxSeconds,
         };
     }
+
+    /// <summary>Returns the missing ancestor for which a queue's pods wait, or null.</summary>
+    public string? AwaitedBy(string queue) =>
+        HoldsOrphans ? QueueAncestry.MissingAbove(queue, name => _specs.GetValueOrDefault(name)) : null;
 
     /// <summary>Returns whether a namespace is under a guarantee that the other namespace is outside of.</summary>
     public bool HasGuaranteeAgainst(string @namespace, string other)
@@ -123,7 +142,8 @@ internal sealed class QueueMap
 
     private QueueTree NewTree()
     {
-        var terms = _specs.Select(queue => TermsOf(queue.Key, queue.Value)).ToList();
+        var terms = _specs.Where(queue => AwaitedBy(queue.Key) is null)
+            .Select(queue => TermsOf(queue.Key, queue.Value)).ToList();
         if (!_specs.ContainsKey(Queue.DefaultName)) terms.Add(new(Queue.DefaultName));
         return new(_nodes, terms);
     }

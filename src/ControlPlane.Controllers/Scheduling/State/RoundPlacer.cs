@@ -130,7 +130,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
     /// <param name="candidates">The pods of each line.</param>
     public List<ScheduledPod> Place(List<QueueBacklog> lines, List<List<ScheduledPod>> candidates, int placementsMax)
     {
-        var reserving = state.HasLastingReservations ? state.Reserving.FirstOrDefault()?.Queue.Node : null;
+        var reserving = state.Features.HasLastingReservations ? state.Reserving.FirstOrDefault()?.Queue.Node : null;
         state.Queues.Tree.Turns.Reserved =
             reserving is null ? null : (reserving, PodClass.TotalOf(state.Reserving.Select(pod => pod.Class)));
         Round.Place(state.Nodes, state.Queues.Tree, lines, placementsMax, state.Nodes.SharesRevocable ? null : packing);

@@ -39,7 +39,8 @@ internal static class FrameworkStatuses
         string ReasonOf(ScheduledFramework framework, PodQueue queue)
         {
             var size = framework.Size;
-            if (queue.Node is not { } node) return $"Queue \"{queue.Name}\" does not exist. Create it.";
+            var missing = state.Queues.AwaitedBy(queue.Name) ?? queue.Name;
+            if (queue.Node is not { } node) return $"Queue \"{missing}\" does not exist. Create it.";
             if (state.Queues.Tree.FindExceededLimit(node, size.Requests) is var (limited, resource))
             {
                 return $"Queue \"{limited.Name}\" has reached its limit of {state.Nodes.ResourceName(resource)}.";

@@ -14,7 +14,8 @@ internal sealed class ObstacleMessages(ClusterState state)
     private readonly RunningServices _services = new(state);
     private readonly TurnMessages _turns = new(state);
 
-    private string ReservationEnd => state.HasLastingReservations ? "until it starts or stalls" : "up to five minutes";
+    private string ReservationEnd =>
+        state.Features.HasLastingReservations ? "until it starts or stalls" : "up to five minutes";
 
     /// <summary>Returns null if preemption could not help the pod, or it has not been tried.</summary>
     public PendingReason? Of(ScheduledPod pod)

@@ -28,6 +28,12 @@ internal sealed record PendingReason(string Text, string Advice)
     {
         if (pod.Queue.Node is not { } queue)
         {
+            if (state.Queues.AwaitedBy(pod.Queue.Name) is { } missing)
+            {
+                return new($"queue \"{pod.Queue.Name}\" is below queue \"{missing}\", which does not exist.",
+                    "Create that queue, or change spec.parent.");
+            }
+
             return new(
                 $"namespace \"{pod.Pod.Namespace}\" belongs to queue \"{pod.Queue.Name}\", which does not exist.",
                 $"Create the queue, or change the namespace's label {Queue.NamespaceLabel}.");

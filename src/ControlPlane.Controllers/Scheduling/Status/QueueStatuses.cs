@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds;
 using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
@@ -12,7 +13,7 @@ namespace ControlPlane.Controllers.Scheduling.Status;
 /// <summary>Computes each Queue's usage, entitlement and pending demand.</summary>
 internal static class QueueStatuses
 {
-    /// <summary>Returns the status of each queue in the tree, by name.</summary>
+    /// <summary>Returns the status of each queue, by name.</summary>
     internal static Dictionary<string, JsonObject> Of(ClusterState state)
     {
         var tree = state.Queues.Tree;
@@ -56,7 +57,9 @@ internal static class QueueStatuses
             AddUp(waiting, state.Queues.Of(one.Name.Namespace!).Node, Times(one.DemandCount, one.DemandUnit.Requests));
         }
 
-        return tree.All.ToDictionary(node => node.Name, StatusOf);
+        var statuses = tree.All.ToDictionary(node => node.Name, StatusOf);
+        if (state.HasLevel8) AddConditions(statuses, state.Queues);
+        return statuses;
 
         JsonObject StatusOf(QueueNode node)
         {
@@ -121,6 +124,18 @@ internal static class QueueStatuses
 
     /// <summary>Formats a share as a percentage, such as <c>24.2%</c>.</summary>
     internal static string Percent(double share) => (share * 100).ToString("0.#", CultureInfo.InvariantCulture) + "%";
+
+    private static void AddConditions(Dictionary<string, JsonObject> statuses, QueueMap queues)
+    {
+        foreach (var name in queues.Children)
+        {
+            JsonNode ready = queues.AwaitedBy(name) is { } missing
+                ? ReadyConditions.Of(ReadyConditions.Ready, false, "ParentMissing", $"there is no queue {missing}")
+                : ReadyConditions.Of(ReadyConditions.Ready, true, "Scheduling", "its pods can be scheduled");
+            statuses.TryAdd(name, []);
+            statuses[name]["conditions"] = new JsonArray(ready);
+        }
+    }
 
     // A larger share would not help a pod that no node admits, or that only its own queue's pods keep waiting.
     private static bool WaitsForOtherQueues(ClusterState state, ScheduledPod pod) =>

@@ -21,9 +21,10 @@ namespace ControlPlane.Tests.ApiServer.Writes;
 /// <summary>A pipeline over an in-memory store, with a stopped clock and sequential IDs.</summary>
 internal sealed class TestPipeline(AdmissionPlugin? plugin) : IAsyncDisposable
 {
-    public ApiPipeline Pipeline { get; } = new(
-        new LocalStore(), KindTable.Served, new FakeTimeProvider(), new TestApi.SequentialIds(),
-            new NodeLossTimes(),
+    public LocalStore Store { get; } = new();
+
+    public ApiPipeline Pipeline => field ??= new(
+        Store, KindTable.Served, new FakeTimeProvider(), new TestApi.SequentialIds(), new NodeLossTimes(),
         NullLogger.Instance, plugin);
 
     public FakeTimeProvider Time => (FakeTimeProvider)Pipeline.Context.Time;

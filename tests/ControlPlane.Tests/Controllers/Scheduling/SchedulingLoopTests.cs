@@ -1,5 +1,7 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -184,6 +186,35 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
 
         string StatusOf(string queue) =>
             _api.Find(new(Queue.Resource, null, queue))!.ToDocument()["status"]?.ToJsonString() ?? "";
+    }
+
+    [Theory]
+    [Trait("FeatureOff", "queue-parents"), Trait("FeatureOn", "queue-parents")]
+    [InlineData("true")]
+    [InlineData("false")]
+    public async Task With_the_feature_the_pods_below_a_missing_queue_wait_for_it(string isEnabled)
+    {
+        _api.Create(Namespace.Resource, Given.NamespaceDocument("kube-system"));
+        _api.Create(ConfigMap.Resource, Given.Parse("{'metadata':{'name':'controlplane-features','namespace':"
+            + $"'kube-system'}},'data':{{'version-level-8':'true','queue-parents':'{isEnabled}'}}}}"));
+        AddNode("n");
+        AddQueue("research", "{}", "first");
+        AddQueue("nlp", "{'parent':'research'}", "second");
+        AddQueue("speech", "{'parent':'nlp'}", "third");
+        _api.Delete(new(Queue.Resource, null, "research"));
+        _api.Create(Pod.Resource, Of("third", Given.PodDocument("a", Given.Requesting("1"))));
+        Start();
+        if (isEnabled == "true")
+        {
+            await AdvanceUntil(() => ReasonOfSpeech() == "ParentMissing"
+                && MessageOf(_api.Find<Pod>("third", "a")!)?.Contains("below queue \"research\"") == true);
+            AddQueue("research", "{}", "fourth");
+        }
+
+        await AdvanceUntil(() => _api.Find<Pod>("third", "a")!.IsBound && ReasonOfSpeech() == "Scheduling");
+
+        string ReasonOfSpeech() => _api.Find(new(Queue.Resource, null, "speech"))!.ToDocument()
+            .Items("status", "conditions").Single().Text("reason");
     }
 
     // As on a real cluster: a non-preempting pod stays pending, and a preempting one evicts the lowest-priority pod.
