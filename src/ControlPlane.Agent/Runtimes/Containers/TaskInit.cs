@@ -8,14 +8,15 @@ namespace ControlPlane.Agent.Runtimes.Containers;
 
 /// <summary>
 /// The first process of a task's container (ADR 246). It passes a stop signal to every process, waits for all of them,
-/// and exits with the command's code. It is a static executable, so it needs nothing from the image.
+/// and exits with the command's code. Other signals go to the command alone. It is a static executable, so it needs
+/// nothing from the image.
 /// </summary>
 internal static class TaskInit
 {
     /// <summary>Its path in the container.</summary>
     public const string Path = "/dev/task-init";
 
-    private const int SigHup = 1, SigInt = 2, SigQuit = 3, SigChld = 17, SigCont = 18;
+    private const int SigHup = 1, SigQuit = 3, SigChld = 17, SigCont = 18;
     private const int OwnFile = 63, FromStart = 0, FromCurrent = 1, NoHang = 1;
 
     // The interpreter has no arithmetic, so the file ends with the exit code of each wait status.
@@ -75,12 +76,10 @@ internal static class TaskInit
 
         clone.AfterZero = calls.Next;
         calls.Try(SystemCall.Prctl, setDeathSignal, Native.SigKill, 0, 0, 0);
-        if (container.Tty == true)
-        {
-            calls.Try(SystemCall.SetSid);
-            calls.Try(SystemCall.Ioctl, 0, takeTerminal, 0);
-        }
 
+        // In our process group, it would get a signal for that group twice.
+        calls.Try(SystemCall.SetSid);
+        if (container.Tty == true) calls.Try(SystemCall.Ioctl, 0, takeTerminal, 0);
         calls.Try(SystemCall.SetSignalMask, setMask, zeros, 0, sizeof(long));
         ContainerSyscalls.Execute(calls, argv, variables);
         AddFailure(calls, container, argv[0]);
@@ -93,6 +92,7 @@ internal static class TaskInit
         const int fromEnd = 2;
         var start = calls.Try(SystemCall.Seek, OwnFile, 0, FromStart);
         clone.ResultTo = (calls.Next - 1, 1);
+        var copyTarget = calls.Try(SystemCall.Seek, OwnFile, 0, FromCurrent);
         var copyPid = calls.Try(SystemCall.Seek, OwnFile, 0, FromCurrent);
 
         var exit = calls.Next;
@@ -104,12 +104,21 @@ internal static class TaskInit
 
         var wait = calls.Next;
         copyPid.AfterPositive = wait;
-        var signals = SetOf(calls, SigHup, SigInt, SigQuit, Native.SigTerm, SigChld);
-        var receive = calls.Try(SystemCall.WaitForSignal, signals, 0, 0, sizeof(long));
+        var receive = calls.Try(SystemCall.WaitForSignal, calls.Bytes(BitConverter.GetBytes(-1L)), 0, 0, sizeof(long));
         receive.AfterError = wait;
         receive.ResultTo = (calls.Next, 1);
         var copySignal = calls.Try(SystemCall.Seek, OwnFile, 0, FromStart);
-        var compare = calls.Try(SystemCall.Seek, OwnFile, -SigChld, FromCurrent);
+        var copyOther = calls.Try(SystemCall.Seek, OwnFile, 0, FromCurrent);
+
+        // Each step subtracts the distance to the next number that matters.
+        var compareQuit = calls.Try(SystemCall.Seek, OwnFile, -SigQuit - 1, FromCurrent);
+        var compareTerm = calls.Try(SystemCall.Seek, OwnFile, SigQuit + 1 - Native.SigTerm, FromCurrent);
+        var compareChild = calls.Try(SystemCall.Seek, OwnFile, Native.SigTerm - SigChld, FromCurrent);
+        compareTerm.AfterError = calls.Next;
+        copyTarget.ResultTo = (calls.Next, 0);
+        copyOther.ResultTo = (calls.Next, 1);
+        calls.Try(SystemCall.Kill, 0, 0);
+        compareChild.AfterZero = calls.Next;
 
         // Without a stop signal, the task ends with its command.
         var reap = calls.Next;
@@ -117,8 +126,9 @@ internal static class TaskInit
         start.ResultTo = (calls.Next, 1);
         RepeatWhileCommandRuns(calls, reap).AfterError = exit;
 
-        // Every stop signal has a lower number than SIGCHLD.
-        compare.AfterError = calls.Next;
+        // The stop signals are SIGTERM, and those up to SIGQUIT.
+        compareQuit.AfterError = calls.Next;
+        compareTerm.AfterZero = calls.Next;
         copySignal.ResultTo = (calls.Next, 1);
         calls.Try(SystemCall.Kill, -1, 0);
         calls.Try(SystemCall.Kill, -1, SigCont);
@@ -154,6 +164,6 @@ internal static class TaskInit
         calls.Try(SystemCall.ExitGroup, startError);
     }
 
-    private static SyscallScript.Argument SetOf(SyscallScript calls, params int[] signals) =>
-        calls.Bytes(BitConverter.GetBytes(signals.Sum(signal => 1L << (signal - 1))));
+    private static SyscallScript.Argument SetOf(SyscallScript calls, int signal) =>
+        calls.Bytes(BitConverter.GetBytes(1L << (signal - 1)));
 }
