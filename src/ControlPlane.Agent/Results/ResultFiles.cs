@@ -1,6 +1,7 @@
 using System.Text;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Quantities;
 using Microsoft.Win32.SafeHandles;
 
@@ -56,6 +57,17 @@ internal static class ResultFiles
 
         if (excess.Count > 0) Remove(changes, (path, _) => excess.ContainsKey(path));
         return Describe(excess);
+    }
+
+    /// <summary>Removes and returns the note on the files that were not kept, or returns null.</summary>
+    public static string? RemoveNote(string changes)
+    {
+        const int noteBytesMax = 4096;
+        var file = new FileInfo(Path.Combine(changes, TaskResult.NoteFile));
+        if (file is not { Exists: true, LinkTarget: null, Length: > 0 and <= noteBytesMax }) return null;
+        var note = File.ReadAllText(file.FullName);
+        file.Delete();
+        return note;
     }
 
     /// <summary>Names the largest files of a task that keeps none, or returns null.</summary>

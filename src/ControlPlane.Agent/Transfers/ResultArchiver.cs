@@ -25,7 +25,7 @@ internal static class ResultArchiver
         using var ownedChanges = new SafeFileHandle(Math.Max(-1, changes), ownsHandle: true);
         var outputNames = RecursiveDelete.NamesIn(output);
         var changedNames = changes < 0 ? [] : RecursiveDelete.NamesIn(changes)
-            .FindAll(name => ResultFiles.IsKept(name) || (name == TaskResult.NoteFile && !isForRun));
+            .FindAll(name => ResultFiles.IsKept(name) || name == TaskResult.NoteFile);
         var entries = outputNames.ConvertAll(name => (output, name, isForRun ? $"./{Output}/{name}" : $"./{name}"));
         var taken = outputNames.Concat(changedNames).ToHashSet();
         var colliding = outputNames.Intersect(changedNames).ToHashSet();

@@ -125,9 +125,9 @@ internal sealed class TaskFiles(
     private async Task ResumeAsync(Pod pod, CancellationToken stop)
     {
         var plan = await PlanAsync(pod, volume: "", stop);
+        var directory = new PodDirectory(data, pod.Metadata.Uid);
         if (plan.Items("results").FirstOrDefault() is { } result)
         {
-            var directory = new PodDirectory(data, pod.Metadata.Uid);
             await StageAsync(staged => UnpackAsync(pod, "", result, staged, long.MaxValue, stop), staged =>
             {
                 Publish(Path.Combine(staged, ResultArchiver.Output), directory.Volume(JobMarkers.OutputVolume));
@@ -135,7 +135,11 @@ internal sealed class TaskFiles(
             }, stop);
         }
 
-        if (plan.TextOrNull("note") is { } note) events.RecordEvent(pod, 0, "Normal", JobMarkers.TaskEventReason, note);
+        if (plan.TextOrNull("note") is not { } note) return;
+
+        // The pod of that run, which has the same note, is gone after a preemption or a drain.
+        if (ResultFiles.RemoveNote(directory.TaskChanges) is { } lost) note += $", which are incomplete: {lost}";
+        events.RecordEvent(pod, 0, "Normal", JobMarkers.TaskEventReason, note);
     }
 
     /// <param name="own">The keys of the pod's other inputs.</param>
