@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Reflection;
 using System.Runtime.InteropServices;
+using ControlPlane.Platform;
 
 namespace ControlPlane.PluginHosting;
 
@@ -27,7 +28,7 @@ internal static partial class EmbeddedLoader
         lock (Lock)
         {
             Copies.RemoveWhere(copy => !File.Exists(copy));
-            if (!Copies.Any(copy => Link(copy, path) == 0))
+            if (!Copies.Any(copy => HardLinks.TryCreate(copy, path)))
             {
                 using var zip = new ZipArchive(Assembly.GetEntryAssembly()!.GetManifestResourceStream("loader.zip")!);
                 Extract(zip.GetEntry(FileName)!, path, new DriveInfo(Path.GetFullPath(directory)).AvailableFreeSpace);
@@ -60,9 +61,6 @@ internal static partial class EmbeddedLoader
         using var content = program.Open();
         content.CopyTo(file);
     }
-
-    [LibraryImport("libc", EntryPoint = "link", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Link(string existing, string created);
 
     [LibraryImport("libc", EntryPoint = "access", StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Access(string path, int mode);

@@ -4,6 +4,7 @@ using System.Text.Unicode;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Apps.Sources;
 using ControlPlane.Images.Layers;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Jobs;
 
@@ -16,6 +17,7 @@ internal sealed partial class ResultArchive(string directory)
 
     private readonly List<string> _skipped = [];
     private readonly List<string> _renamed = [];
+    private readonly List<string> _unlinked = [];
     private readonly byte[] _buffer = new byte[256 << 10];
 
     // From the names in the archive, in Latin-1.
@@ -31,6 +33,12 @@ internal sealed partial class ResultArchive(string directory)
         {
             if (_note is not null) yield return $"not kept: {_note}";
             if (_renamed.Count > 0) yield return $"renamed for this host: {FileSelection.Names(_renamed)}";
+            if (_unlinked.Count > 0)
+            {
+                yield return $"cannot create the hard links {FileSelection.Names(_unlinked)}; their content is there "
+                    + "under another name, or fetch to another file system";
+            }
+
             if (_skipped.Count == 0) yield break;
             yield return $"skipped symbolic links and special files: {FileSelection.Names(_skipped)}";
         }
@@ -55,13 +63,19 @@ internal sealed partial class ResultArchive(string directory)
                     WriteFile(reader, entry, NewPath(name), _buffer);
                     break;
                 case LayerEntryKind.HardLink when _paths.TryGetValue(Clean(entry.Target), out var target):
-                    File.Copy(target, NewPath(name));
+                    Link(target, NewPath(name));
                     break;
                 default:
                     _skipped.Add(Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(name)));
                     break;
             }
         }
+    }
+
+    // A node counts a file once, however many names it has, so copies could fill this host's disk.
+    private void Link(string target, string path)
+    {
+        if (!HardLinks.TryCreate(target, path)) _unlinked.Add(Path.GetRelativePath(directory, path));
     }
 
     private string ReadText(LayerReader reader)
