@@ -22,6 +22,14 @@ internal sealed class DataLayers(string directory, ImagePublisher publisher, Ima
 
     private readonly List<Group> _groups = [];
 
+    /// <summary>A line about the files that <see cref="Split"/> has taken, or null.</summary>
+    public string? Summary => _groups.Sum(group => group.Paths.Count) switch
+    {
+        0 => null,
+        1 => "Storing 1 large file in a layer of its own",
+        var count => $"Storing {count} files in layers of their own",
+    };
+
     /// <summary>Returns the paths that remain for the top layer.</summary>
     /// <param name="keepsSources">Whether source code must remain, however much it is.</param>
     public List<string> Split(List<string> paths, bool keepsSources)

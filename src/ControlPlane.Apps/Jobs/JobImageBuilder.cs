@@ -30,6 +30,7 @@ internal sealed class JobImageBuilder(
                 : SlashPath.FromLocal(Path.GetRelativePath(request.Directory, layered.From));
             files = files.FindAll(path => path != archive);
             files = data.Split(files, keepsSources: layered.Dependencies?.ProjectScript is not null);
+            if (data.Summary is { } summary) session.Terminal.Error.WriteLine(summary);
             if (!request.Rebuilds) await data.FindEarlierAsync(digest => FindAsync(digest, stop));
         }
 

@@ -14,7 +14,8 @@ internal static class JobPlanner
         var (processes, settings) = definition;
         var planner = new DeployPlanner(request, project, processes, settings);
         if (request.Image is not null || settings.Build.Command is not null) return planner.Plan();
-        var recipe = ResearchRecipe.Detect(project);
+        var hasCondaBase = (request.From ?? settings.From)?.Split(':')[0] == ResearchRecipe.CondaImage;
+        var recipe = ResearchRecipe.Detect(project, wantsConda: hasCondaBase && settings.RequestsBuild);
         LayerPlan plan;
         try
         {
@@ -32,8 +33,6 @@ internal static class JobPlanner
         var isOpen = plan.BuildScript.Length == 0
             && (plan.IsDetected ? plan.From.StartsWith("python:", StringComparison.Ordinal) : settings.RequestsBuild);
         if (recipe is null || !(isPython || isOpen)) return plan.BuildScript.Length > 0 ? plan : WithoutBuild(plan);
-        var ignored = ProjectFiles.Ignored(project, [.. recipe.Files, recipe.Version.File]);
-        var hint = $"ignoring {string.Join(", ", ignored)}; if the job needs that, set build in {Appfile.FileName}";
         return plan with
         {
             From = plan.IsDetected ? recipe.BaseImage : plan.From,
@@ -43,7 +42,11 @@ internal static class JobPlanner
             Variables = recipe.Variables,
             MinimumVersion = recipe.Version.Minimum,
             Report = [$"Detected {recipe.Title}: {string.Join(", ", recipe.Files)}"],
-            Warnings = ignored.Count == 0 ? [.. project.Warnings] : [.. project.Warnings, hint],
+            Warnings =
+            [
+                .. project.Warnings, .. IgnoredFiles(project, recipe),
+                .. plan.IsDetected ? recipe.Warnings.Concat(MissingLauncher(request.Command ?? "")) : [],
+            ],
         };
 
         // As for `bash run.sh` or `torchrun`, which name no language.
@@ -59,4 +62,26 @@ internal static class JobPlanner
             return empty with { Report = [$"No packages are installed: the job has those of {empty.From}; {remedy}"] };
         }
     }
+
+    private static IEnumerable<string> IgnoredFiles(Project project, BuildRecipe recipe)
+    {
+        var conda = ResearchRecipe.CondaFileOf(project);
+        if (conda is not null && !recipe.Files.Contains(conda))
+        {
+            yield return $"ignoring {conda}; to install that instead, write "
+                + $"`{{from: {ResearchRecipe.CondaImage}, build: {{}}}}` in {Appfile.FileName}";
+        }
+
+        if (ProjectFiles.Ignored(project, [.. recipe.Files, recipe.Version.File, conda]) is [_, ..] others)
+        {
+            var names = string.Join(", ", others);
+            yield return $"ignoring {names}; if the job needs that, set build in {Appfile.FileName}";
+        }
+    }
+
+    // The tool that has installed the packages stays out of the image.
+    private static IEnumerable<string> MissingLauncher(string command) =>
+        command.Split(' ') is [("uv" or "poetry" or "pipenv") and var tool, "run", ..]
+            ? [$"the image has the packages, but not {tool}; write `python FILE` or a program without `{tool} run`"]
+            : [];
 }

@@ -1,4 +1,4 @@
-using System.Text.RegularExpressions;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Apps.Recipes;
@@ -7,9 +7,9 @@ namespace ControlPlane.Apps.Recipes;
 /// The Python recipe for jobs. It also reads <c>setup.py</c> and Conda's file, and installs the project in editable
 /// mode apart from its packages, so that an edit stores none of them again.
 /// </summary>
-internal static partial class ResearchRecipe
+internal static class ResearchRecipe
 {
-    private const string CondaImage = "condaforge/miniforge3";
+    public const string CondaImage = "condaforge/miniforge3";
 
     // A repository with several top-level directories is often no package. Its metadata still lists what it needs.
     private const string InstallProject = $$"""
@@ -39,8 +39,8 @@ internal static partial class ResearchRecipe
         printf '%s\n' "$requirements" >"$TMPDIR/project.txt"; pip_install -r "$TMPDIR/project.txt"
         """;
 
-    // The lists that an installer gets lack the project itself.
-    private const string OmitProject = """sed -i -E '/^ *(- +)?(-e )?\.\r?$/d'""";
+    // The list that pip gets lacks the project itself.
+    private const string OmitProject = """sed -i -E '/^(-e )?\.\r?$/d'""";
 
     private const string CreateCondaEnvironment = """
         export CONDA_PKGS_DIRS="$native/conda" PIP_CACHE_DIR="$native/pip" MAMBA_ROOT_PREFIX="$TMPDIR/mamba"
@@ -55,21 +55,27 @@ internal static partial class ResearchRecipe
         """;
 
     /// <summary>Returns null if the project lists no Python packages.</summary>
-    public static BuildRecipe? Detect(Project project)
+    /// <param name="wantsConda">Whether Conda's file takes precedence over pip's.</param>
+    public static BuildRecipe? Detect(Project project, bool wantsConda)
     {
         var pyproject = project.ReadIfValid("pyproject.toml");
         var hasList = project.Existing("requirements.txt", "uv.lock", "poetry.lock", "Pipfile.lock").Count > 0;
-        var conda = project.Existing("environment.yml", "environment.yaml", "conda.yml", "conda.yaml", "env.yml");
-        var prefersConda = conda.Count > 0 && !hasList && pyproject.At("project", "dependencies") is null;
-        if (prefersConda) return WithConda(project, conda[0]);
+        var isForPip = hasList || pyproject.At("project", "dependencies") is not null;
+        if (CondaFileOf(project) is { } conda && (wantsConda || !isForPip)) return WithConda(project, conda);
         var isPackage = project.Has("setup.py") || pyproject.At("project") is not null
             || pyproject.At("build-system") is not null;
         var recipe = PythonRecipe.Detect(project);
         if (DjangoRecipe.Matches(project)) return recipe;
         if (isPackage) recipe = WithProject(project, recipe, hasList);
-        if (recipe is not { Version.Tag: null } || SeriesForTorch(project) is not { } series) return recipe;
-        return recipe with { BaseImage = $"python:{series}" };
+        if (recipe is not { Version.Tag: null } || WheelSeries.Of(project) is not { } pinned) return recipe;
+        var minimum = recipe.Version.Minimum;
+        if (minimum?.Minor > pinned.Series.Minor) return recipe;
+        var note = $"using Python {pinned.Series}, the last with wheels of {pinned.Pin}; .python-version names another";
+        return recipe with { BaseImage = $"python:{pinned.Series}", Warnings = [note] };
     }
+
+    public static string? CondaFileOf(Project project) =>
+        project.Existing("environment.yml", "environment.yaml", "conda.yml", "conda.yaml", "env.yml").FirstOrDefault();
 
     private static BuildRecipe WithProject(Project project, BuildRecipe? plain, bool hasList)
     {
@@ -101,38 +107,41 @@ internal static partial class ResearchRecipe
         var create = $"{BuildRecipe.NativeCache}\nfile={file}\n{CreateCondaEnvironment}";
         var document = project.ReadIfValid(file);
         var pip = document.Items("dependencies").SelectMany(one => one.Texts("pip")).Select(line => line.Trim());
-        var local = pip.Where(PythonLockFiles.IsLocal).ToList();
+
+        // pip clones an editable repository into the layer of the packages.
+        var local = pip.Where(line => PythonLockFiles.IsLocal(line.Replace("-e git+", "git+"))).ToList();
+        var kernels = project.Sources.Where(path => path.EndsWith(".cu", StringComparison.Ordinal));
+        var kernel = kernels.FirstOrDefault(path => local.Exists(line => line.Contains(path.Split('/')[0])));
+        var advice = $"{kernel} needs compilers, which {CondaImage} lacks; list gxx_linux-64 and cuda-nvcc in {file}";
 
         // Compiled extensions need the environment, and so the full build.
         var isCompiled = project.Read("setup.py").Contains("ext_modules");
-        var isApart = local.TrueForAll(line => !isCompiled && line is ("-e ." or "."));
-        var script = local.Count == 0 ? create : $"{OmitProject} {file}\n{create}";
+        var isApart = local.TrueForAll(line => !isCompiled && IsProject(line));
+        var rewrite = $"printf '%s\\n' {BuildRecipe.Quote(WithoutProject(document))} >{file}";
+        var script = local.Count == 0 ? create : $"{rewrite}\n{create}";
         return new("Conda", CondaImage, create)
         {
             Files = [file, .. project.Existing("setup.py", "pyproject.toml")],
             Dependencies = isApart ? new DependencyStep([file], script) : null,
+            Warnings = kernel is null ? [] : [advice],
             Defaults = ["PYTHONUNBUFFERED=1"],
             Variables = ["CONDA_PREFIX=/app/.local"],
         };
     }
 
-    // The newest series for which PyPI has wheels of a pinned PyTorch, if that is below the default.
-    private static string? SeriesForTorch(Project project)
+    // Returns Conda's file as JSON, which is YAML too.
+    private static string WithoutProject(JsonNode? document)
     {
-        var lists = project.Read("requirements.txt") + project.Read("setup.py") + project.Read("pyproject.toml");
-        if (TorchPin().Match(lists) is not { Success: true } pin) return null;
-        return Version.Parse(pin.Groups[1].Value) switch
+        var copy = document?.DeepClone();
+        foreach (var entry in copy.Items("dependencies").Where(one => one.Texts("pip").Exists(IsProject)).ToList())
         {
-            { Major: 0 } or { Major: 1, Minor: < 4 } => "3.7",
-            { Major: 1, Minor: < 8 } => "3.8",
-            { Major: 1, Minor: < 11 } => "3.9",
-            { Major: 1 } => "3.10",
-            { Major: 2, Minor: < 2 } => "3.11",
-            { Major: 2, Minor: < 5 } => "3.12",
-            _ => null,
-        };
+            var others = entry.Texts("pip").FindAll(line => !IsProject(line));
+            if (others.Count > 0) entry.SetTexts("pip", others);
+            else entry.Parent!.AsArray().Remove(entry);
+        }
+
+        return copy?.ToJsonString() ?? "";
     }
 
-    [GeneratedRegex(@"(?<![\w-])torch *== *([0-9]{1,2}\.[0-9]{1,2})")]
-    private static partial Regex TorchPin();
+    private static bool IsProject(string line) => line.Trim() is "-e ." or "." or "-e ./" or "./" or "--editable .";
 }
