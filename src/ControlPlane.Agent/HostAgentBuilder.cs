@@ -177,6 +177,7 @@ internal sealed class HostAgentBuilder(
         components.Add(
             new EvictionManager(runner, meter, retention, _data, options.FreeMinBytes, _client, tasks, _time, _logger));
         components.Add(new StorageLimitMonitor(runner, runtime, _data, _time, tasks) { Results = Results });
+        components.Add(new UnattachedTasks(runner, _time, tasks));
         components.Add(
             new VolumeRefresher(runner, _client, _data, host.Sources, host.Info.Read, host.Journal, tasks, _time));
     }

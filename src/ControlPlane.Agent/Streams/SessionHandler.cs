@@ -41,7 +41,8 @@ internal sealed class SessionHandler(
             {
                 using var connection = await ConnectAsync(request, port, cancellationToken);
                 await RespondAsync(socket, null, cancellationToken);
-                await new PortForwardSession(socket, connection).RunAsync(cancellationToken);
+                var forwarding = new PortForwardSession(socket, connection).RunAsync(cancellationToken);
+                await (runner.Find(request.PodUid)?.CountSessionAsync(forwarding) ?? forwarding);
                 return;
             }
 
@@ -57,7 +58,8 @@ internal sealed class SessionHandler(
             }
 
             await RespondAsync(socket, null, cancellationToken);
-            await new ExecSession(socket, time).RunAsync(Open, request.HasInput, cancellationToken);
+            var session = new ExecSession(socket, time).RunAsync(Open, request.HasInput, cancellationToken);
+            await pod.CountSessionAsync(session);
         }
         catch (RejectedException rejected)
         {

@@ -15,7 +15,7 @@ namespace ControlPlane.ApiServer.Admission;
 /// </summary>
 internal sealed class TaskAdmission(IAuthorizer authorizer) : AdmissionPlugin
 {
-    private const int Level = 8, DefaultLostAfterSeconds = 300;
+    private const int Level = 8, DefaultLostAfterSeconds = 300, DefaultUnattachedSeconds = 900;
 
     /// <summary>For <see cref="VersionLevelAdmission"/>: an older leader would start such a task empty.</summary>
     public static (int Level, string Cause) RequiredLevel(JsonObject document, ResourceDescriptor resource) =>
@@ -29,7 +29,12 @@ internal sealed class TaskAdmission(IAuthorizer authorizer) : AdmissionPlugin
     {
         var isPod = request.Resource == Pod.Resource;
         if (isPod && request.OldObject is not null) return;
-        if (isPod) SetLostAfter(request);
+        if (isPod && request.Object.At("metadata", "labels", JobMarkers.NameLabel) is not null)
+        {
+            SetLostAfter(request);
+            SetUnattachedLimit(request);
+        }
+
         if (!isPod || ReadsResults(request.Object!)) PinSources(request);
     }
 
@@ -95,13 +100,22 @@ internal sealed class TaskAdmission(IAuthorizer authorizer) : AdmissionPlugin
     private static void SetLostAfter(AdmissionRequest request)
     {
         var pod = request.Object!;
-        if (pod.At("metadata", "labels", JobMarkers.NameLabel) is null) return;
         if (ValueOf(pod, TaskSource.Resume) is not null || !request.View.IsEnabled(ClusterFeature.LostTasks)) return;
         var isRepeatable = pod.Items("spec", "volumes").All(volume => volume.Any(
             source => source.Key is "emptyDir" or "configMap" or "secret" or "downwardAPI" or "projected" or "ephemeral"
                 || source.Value is JsonObject fields && fields.Flag("readOnly") == true));
         if (!isRepeatable) return;
         pod.Metadata().ObjectOrNew("annotations")[JobMarkers.LostAfterSeconds] ??= $"{DefaultLostAfterSeconds}";
+    }
+
+    // A shell on a terminal outlives its client, and would hold its GPUs forever.
+    private static void SetUnattachedLimit(AdmissionRequest request)
+    {
+        var pod = request.Object!;
+        var isEndless = pod.Items("spec", "containers").FirstOrDefault().Flag("tty") == true
+            && pod.At("spec", "activeDeadlineSeconds") is null;
+        if (!isEndless || !request.View.IsEnabled(ClusterFeature.UnattachedShells)) return;
+        pod.Metadata().ObjectOrNew("annotations")[JobMarkers.UnattachedSeconds] ??= $"{DefaultUnattachedSeconds}";
     }
 
     private static TaskSource Pin(AdmissionRequest request, string path, string annotation, TaskSource source)

@@ -73,8 +73,8 @@ internal sealed class JobLauncher(Cluster cluster, Terminal terminal)
         var document = JobManifest.RetryOf(job, stored.ToDocument(), indexes, limits, holders.Concat(results.Silent));
         var retry = await _store.SubmitAsync(document, stop);
         await _store.BindToRetryAsync(job.Latest, retry, stop);
-        terminal.Error.WriteLine($"Retrying tasks {indexes} of job {name}");
-        var watcher = new JobWatcher(cluster, terminal, name);
+        terminal.Error.WriteLine($"Retrying tasks {indexes} of job {job.Name}");
+        var watcher = new JobWatcher(cluster, terminal, job.Name);
         return isDetached ? watcher.Detach() : await watcher.FollowAsync(stop);
     }
 
@@ -99,7 +99,7 @@ internal sealed class JobLauncher(Cluster cluster, Terminal terminal)
 
     public async Task<int> DeleteAsync(string name, CancellationToken stop)
     {
-        var job = (await _store.ListAsync(name, stop)).FirstOrDefault();
+        var job = await _store.FindAsync(name, stop);
         if (job is { IsCanceled: false }) await RequireFinishedAsync(job, stop);
         var owner = job is null ? null : OtherOwnerOf(job, await UserAsync(stop));
         if (owner is not null) await ConfirmAsync($"This deletes job {name} of {owner}, and its results.");
@@ -120,7 +120,7 @@ internal sealed class JobLauncher(Cluster cluster, Terminal terminal)
 
     private async Task RequireFreeAsync(string name, CancellationToken stop)
     {
-        if (await _store.ListAsync(name, stop) is not [var existing, ..]) return;
+        if (await _store.FindAsync(name, stop) is not { } existing) return;
         throw new UserException(OtherOwnerOf(existing, await UserAsync(stop)) is { } owner
             ? $"the job \"{name}\" exists, and belongs to {owner}; choose another --name"
             : $"the job \"{name}\" exists; choose another --name, or run `controlplane job delete {name}`");

@@ -27,14 +27,20 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
     public ListQuery QueryOf(string? name) =>
         new(Namespace, name is null ? JobMarkers.NameLabel : $"{JobMarkers.NameLabel}={name}");
 
-    public async Task<List<SubmittedJob>> ListAsync(string? name, CancellationToken stop)
+    public Task<List<SubmittedJob>> ListAsync(CancellationToken stop) => ListAsync(QueryOf(null), stop);
+
+    /// <summary>Returns null if there is none. The name in a CronJob's template selects its last run.</summary>
+    public async Task<SubmittedJob?> FindAsync(string name, CancellationToken stop)
     {
-        var jobs = await Client.ListAsync<Job>(QueryOf(name), stop);
-        return SubmittedJob.Group(jobs, await Client.ListAsync<Pod>(QueryOf(name), stop));
+        var own = await Client.FindAsync(new(Job.Resource, Namespace, name), stop);
+        var label = (own is null ? null : JobMarkers.NameOf(own.As<Job>().Metadata)) ?? name;
+        var jobs = await ListAsync(new(Namespace, $"{JobMarkers.NameLabel} in ({name},{label})"), stop);
+        return jobs.Find(job => job.Name == name)
+            ?? jobs.FindLast(job => JobMarkers.NameOf(job.Latest.Metadata) == name);
     }
 
     public async Task<SubmittedJob> GetAsync(string name, CancellationToken stop) =>
-        (await ListAsync(name, stop)).FirstOrDefault() ?? throw NotFound(name);
+        await FindAsync(name, stop) ?? throw NotFound(name);
 
     public UserException NotFound(string name) =>
         new($"there is no job \"{name}\" in the namespace \"{Namespace}\"; see `controlplane job list`");
@@ -110,6 +116,12 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
 
     public Task DeleteAsync(Job job, CancellationToken stop) => Client.DeleteIfExistsAsync(
         job.ToKey(), new DeleteQuery(DeletePropagation.Background, Uid: job.Metadata.Uid), stop);
+
+    private async Task<List<SubmittedJob>> ListAsync(ListQuery query, CancellationToken stop)
+    {
+        var jobs = await Client.ListAsync<Job>(query, stop);
+        return SubmittedJob.Group(jobs, await Client.ListAsync<Pod>(query, stop));
+    }
 
     private static JsonObject ReferenceTo(Job job) => new()
     {

@@ -21,7 +21,7 @@ internal static class JobTable
         Cluster cluster, Terminal terminal, JobListing listing, CancellationToken stop)
     {
         var store = new JobStore(cluster.Client, cluster.Namespace);
-        var jobs = await store.ListAsync(null, stop);
+        var jobs = await store.ListAsync(stop);
         var events = await cluster.Client.ListAsync<Event>(store.FailedCreates, stop);
         var team = await store.FindVisibleAsync(new(Namespace.Resource, null, cluster.Namespace), stop);
         var queueName = team.TextOrNull("metadata", "labels", Queue.NamespaceLabel) ?? Queue.DefaultName;
@@ -29,6 +29,7 @@ internal static class JobTable
         var pool = await store.FindPoolAsync(stop);
         var now = TimeProvider.System.GetUtcNow();
         var rows = JobRow.Of(jobs, events, takesTurns: queue.Text("spec", "order") != "age", now);
+        rows = rows.ConvertAll(row => row.WithReservation(queue.Object("status", "reservation"), now));
         if (listing.LastCount is { } count) rows = [.. rows.TakeLast(count)];
         if (listing.IsJson)
         {
@@ -94,8 +95,7 @@ internal static class JobTable
     private static string? MessageOf(JobRow row) => row.State switch
     {
         JobState.Canceled when TaskNotes.CancelerOf(row.Job) is [_, ..] user => $"canceled{user}",
-        JobState.Failed => row.Job.FailedPods.Select(TaskNotes.FailureOf).FirstOrDefault()
-            ?? TaskNotes.InputFailureOf(row.Job) ?? row.Message,
+        JobState.Failed => row.Message ?? TaskNotes.InputFailureOf(row.Job),
         _ => TaskNotes.WaitOf(row.Job) ?? row.Message,
     };
 

@@ -19,9 +19,6 @@ namespace ControlPlane.Apps.Jobs;
 /// <summary>Prints a job's output to standard output, and what happens to it to standard error.</summary>
 internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name)
 {
-    /// <summary>The exit code after an exceeded time limit, as of <c>timeout</c>.</summary>
-    public const int TimedOut = 124;
-
     // Each read of the log asks every node. A change of a pod shortens the wait to the minimum.
     private static readonly TimeSpan IntervalMin = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan IntervalMax = TimeSpan.FromSeconds(1);
@@ -95,12 +92,13 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         var job = await _store.GetAsync(name, stop);
         var first = job.Latest;
         var printer = PrinterOf(job);
+        var labeled = _store.QueryOf(JobMarkers.NameOf(first.Metadata));
         await using var informers = new InformerGroup(cluster.Client, TimeProvider.System)
         {
             OnInterrupted = (_, error) => Report($"reconnecting: {error.Message}"),
         };
-        var jobs = informers.Watch(Job.Resource, _store.QueryOf(name));
-        var pods = informers.Watch(Pod.Resource, _store.QueryOf(name));
+        var jobs = informers.Watch(Job.Resource, labeled);
+        var pods = informers.Watch(Pod.Resource, labeled);
         var events = informers.Watch(Event.Resource, _store.FailedCreates);
         var notes = informers.Watch(Event.Resource, _store.TaskEvents);
         await informers.WhenSynced(stop);
@@ -127,7 +125,7 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
 
         // The watch of the pods can be behind that of the Job.
         if (job.Latest.IsComplete && job.Pods.All(pod => pod.IsFinished)) return job;
-        return AttemptIn(job.Attempts, await cluster.Client.ListAsync<Pod>(_store.QueryOf(name), stop));
+        return AttemptIn(job.Attempts, await cluster.Client.ListAsync<Pod>(labeled, stop));
 
         SubmittedJob AttemptIn(IEnumerable<Job> attempts, List<Pod> tasks)
         {
@@ -178,7 +176,7 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
             else Report($"task {JobMarkers.IndexOf(pod)} was interrupted: {cause}", pod.Metadata.Uid);
         }
 
-        foreach (var pod in job.FailedPods) Report(TaskNotes.FailureOf(pod));
+        ReportFailures(job);
 
         // Some tasks of a sweep always wait, with ever new counts in their messages.
         if (job.Latest.IsFinished || job.Pods.Any(pod => pod.IsReady) && !job.IsGang) return;
@@ -197,17 +195,19 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
             return ExitCode.Success;
         }
 
-        var failed = job.FailedPods.ToList();
-        foreach (var pod in failed) Report(TaskNotes.FailureOf(pod));
+        ReportFailures(job);
         if (TaskNotes.InputFailureOf(job) is { } cause) Report(cause);
         var tasks = job.Indexes.Count > 1 && !job.IsGang ? $": tasks {job.Unfinished}" : "";
         var summary = job.IsCanceled ? $"Job {name} was canceled{TaskNotes.CancelerOf(job)}"
             : $"Job {name} failed{tasks}";
         terminal.Error.WriteLines([summary, fetch, $"  try again: controlplane job retry {Arguments}"]);
-        if (job.IsCanceled || failed is not [var earliest, ..]) return ExitCode.Failed;
-        if (earliest.Status.Reason == "DeadlineExceeded") return TimedOut;
-        var code = earliest.Status.ContainerStatuses.FirstOrDefault()?.State.Terminated?.ExitCode;
-        return code is > 0 and < 256 ? code.Value : ExitCode.Failed;
+        return job is { IsCanceled: false, FirstFailure: { } first } ? first.ExitCode : ExitCode.Failed;
+    }
+
+    private void ReportFailures(SubmittedJob job)
+    {
+        if (job.FirstFailure is { } first) Report(first.Message);
+        foreach (var pod in job.FailedPods) Report(TaskFailure.Of(pod).Message);
     }
 
     private void PrintNextSteps() => terminal.Error.WriteLines([

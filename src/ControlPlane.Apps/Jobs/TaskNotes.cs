@@ -8,13 +8,6 @@ namespace ControlPlane.Apps.Jobs;
 /// <summary>What the <c>job</c> commands say about a task's place and files. Pure.</summary>
 internal static class TaskNotes
 {
-    /// <summary>Returns why a task has failed, and where.</summary>
-    public static string FailureOf(Pod pod)
-    {
-        var gpus = JobMarkers.GpusOf(pod) is { } ids ? $", GPU {ids}" : "";
-        return TaskMessages.FailureOf(pod) + (pod.IsBound ? $" (node {pod.Spec.NodeName}{gpus})" : "");
-    }
-
     /// <summary>Returns what a job waits for if no pod that is pending shows that, or null.</summary>
     public static string? WaitOf(SubmittedJob job)
     {

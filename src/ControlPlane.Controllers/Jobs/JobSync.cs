@@ -69,6 +69,7 @@ internal sealed class JobSync
         else if (IsSuspended) RemoveReleased(_counts.Active);
         else ManagePods();
 
+        if (outcome?.IsSuccess != true) RecordFirstFailure();
         var isFinal = outcome is not null && IsDrained;
         if (outcome is not null) SetOutcomeConditions(outcome, isFinal);
         else SetSuspendedCondition(hasResumed);
@@ -289,6 +290,18 @@ internal sealed class JobSync
         // Compare by UID. Record equality compares every field and is slow.
         var uids = others.Select(pod => pod.Metadata.Uid).ToHashSet();
         return pods.Where(pod => !uids.Contains(pod.Metadata.Uid));
+    }
+
+    // In the status that first counts the pod, so before its finalizer is removed.
+    private void RecordFirstFailure()
+    {
+        if (JobMarkers.NameOf(_job.Metadata) is null || _counts.FailedIndexes.Count == 0) return;
+        if (_conditions.IsTrue(TaskFailure.ConditionType)) return;
+        var failed = _pods.Where(pod => pod.Status.Phase == PodPhase.Failed && !_counts.IsIgnored(pod))
+            .Where(pod => JobMarkers.IndexOf(pod) is { } index && _counts.FailedIndexes.Contains(index))
+            .Where(pod => !pod.Metadata.IsBeingDeleted);
+        if (TaskFailure.InOrder(failed).Select(TaskFailure.Of).FirstOrDefault() is not { } first) return;
+        Set(TaskFailure.ConditionType, "True", first.Reason, first.Message);
     }
 
     private void SetOutcomeConditions(JobOutcome outcome, bool isFinal)

@@ -1,6 +1,10 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Health.Jobs;
 
@@ -50,12 +54,22 @@ internal sealed record JobRow(SubmittedJob Job, JobState State)
                 Gpus = placed.Sum(pod => PodTotals.Requests(pod.Spec).TryGetValue(Gpu, out var gpus) ? gpus.Value : 0),
                 Message = state switch
                 {
-                    JobState.Failed => job.FailedPods.Select(TaskMessages.FailureOf).FirstOrDefault(),
+                    JobState.Failed => job.FirstFailure?.Message,
                     JobState.Waiting or JobState.Running => TaskMessages.WaitOf(job, events, now),
                     _ => null,
                 },
             };
         }
+    }
+
+    /// <summary>Adds the time by which the job starts, if it holds its queue's reservation.</summary>
+    public JobRow WithReservation(JsonObject? reservation, DateTimeOffset now)
+    {
+        var isHolder = Job.Pods.Any(pod => IsQueued(pod) && pod.Metadata.Uid == reservation.Text("podUid"));
+        var text = reservation.Text("startsBy");
+        if (!isHolder || !DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, out var start)) return this;
+        var promise = $"starts within {Durations.Age(start > now ? start - now : TimeSpan.Zero)}";
+        return this with { Message = Message is null ? promise : $"{promise}: {Message}" };
     }
 
     public static JobState StateOf(SubmittedJob job)

@@ -36,17 +36,19 @@ internal sealed record SubmittedJob(string Name, IReadOnlyList<Job> Attempts, IR
         : IndexSet.Parse(Latest.Status.FailedIndexes, IndexesMax);
 
     /// <summary>The last run of each index, if it has failed by itself, the earliest first.</summary>
-    public IEnumerable<Pod> FailedPods => Pods.GroupBy(JobMarkers.IndexOf)
-        .Select(runs => runs.MaxBy(pod => pod.Metadata.CreationTimestamp)!).Where(TaskMessages.HasFailed)
-        .OrderBy(pod => pod.Status.ContainerStatuses.FirstOrDefault()?.State.Terminated?.FinishedAt)
-        .ThenBy(JobMarkers.IndexOf);
+    public IEnumerable<Pod> FailedPods => TaskFailure.InOrder(Pods.GroupBy(JobMarkers.IndexOf)
+        .Select(runs => runs.MaxBy(pod => pod.Metadata.CreationTimestamp)!).Where(TaskMessages.HasFailed));
+
+    /// <summary>Null if no task of the latest attempt has failed.</summary>
+    public TaskFailure? FirstFailure =>
+        TaskFailure.RecordedIn(Latest) ?? FailedPods.Select(TaskFailure.Of).FirstOrDefault();
 
     /// <summary>Returns the jobs, oldest first. Ignores the objects that are not from <c>job run</c>.</summary>
     public static List<SubmittedJob> Group(IEnumerable<Job> jobs, IEnumerable<Pod> pods)
     {
         var byOwner = pods.ToLookup(pod => pod.Metadata.ControllerRef?.Uid);
         var all = new List<SubmittedJob>();
-        foreach (var group in jobs.GroupBy(job => (job.Metadata.Namespace, Name: JobMarkers.NameOf(job.Metadata))))
+        foreach (var group in jobs.GroupBy(job => (job.Metadata.Namespace, Name: NameOf(job))))
         {
             if (group.Key.Name is not { } name) continue;
             var attempts = group.OrderBy(RetryOf).ToList();
@@ -63,4 +65,11 @@ internal sealed record SubmittedJob(string Name, IReadOnlyList<Job> Attempts, IR
     /// <summary>Returns the indexes that one attempt runs.</summary>
     public static IndexSet IndexesOf(Job attempt) =>
         IndexSet.Below(Math.Min(attempt.Spec.Completions ?? 1, IndexesMax)).Except(JobMarkers.SkippedBy(attempt));
+
+    // The runs of a CronJob and the steps of a Workflow share the label of their template.
+    private static string? NameOf(Job attempt)
+    {
+        var label = JobMarkers.NameOf(attempt.Metadata);
+        return label is not null && attempt.Metadata.ControllerRef is not null ? attempt.Metadata.Name : label;
+    }
 }

@@ -8,7 +8,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Health.Jobs;
 
-/// <summary>Explains why a task has failed or waits, in the terms of <c>job run</c>. Pure.</summary>
+/// <summary>Explains why a task was stopped or waits, in the terms of <c>job run</c>. Pure.</summary>
 internal static class TaskMessages
 {
     /// <summary>Returns why the cluster has stopped a task that will start again, or null.</summary>
@@ -20,19 +20,6 @@ internal static class TaskMessages
 
     public static bool HasFailed(Pod pod) =>
         pod.Status.Phase == PodPhase.Failed && DisruptionOf(pod) is null && !pod.Metadata.IsBeingDeleted;
-
-    public static string FailureOf(Pod pod)
-    {
-        var task = $"task {JobMarkers.IndexOf(pod)}";
-        var end = PodEnd.Of(pod);
-        var output = pod.Status.ContainerStatuses.FirstOrDefault()?.State.Terminated?.Message;
-        return end.Cause switch
-        {
-            PodEndCause.OutOfMemory => $"{task} ran out of memory; raise --memory",
-            PodEndCause.Exited when !string.IsNullOrEmpty(output) => $"{task} {end.Summary}: {output.Trim()}",
-            _ => $"{task} {end.Summary}",
-        };
-    }
 
     /// <summary>Returns what an unfinished job waits for, or null.</summary>
     /// <param name="events">Only those with the reason <c>FailedCreate</c> matter.</param>

@@ -1,5 +1,6 @@
 using System.Formats.Tar;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Results;
 using ControlPlane.Api.Kinds.Jobs;
@@ -82,6 +83,10 @@ public sealed class JobTests : IDisposable
     [InlineData("setup.py", "", "torchrun a.py", "python:3", "Detected Python with pip: setup.py")]
     [InlineData("environment.yaml", "dependencies: [numpy]", "bash run.sh", "condaforge/miniforge3", "Detected Conda")]
     [InlineData("requirements.txt", "torch==2.0.1", "python a.py", "python:3.11", "Detected Python with pip")]
+    [InlineData("requirements.txt", "torch==2.0.1\nscikit_learn==1.1.*", "python a.py", "python:3.11", "Detected")]
+    [InlineData("requirements.txt", "torch==2.0.1\npandas==1.1.5", "python a.py", "python:3.9", "Detected")]
+    [InlineData("requirements.txt", "numpy==2.1.0 # numpy==1.18", "python a.py", "python:3", "Detected")]
+    [InlineData("env.yml", "dependencies: [pip: ['-e git+https://a.test/b']]", "a", "condaforge/miniforge3", "Det")]
     [InlineData("a.py", "", "bash run.sh", "python:3", "No packages are installed")]
     [InlineData("Appfile.yaml", "from: r\nbuild: {command: a, inputs: ['*.yaml']}", "Rscript a", "r", "Building with")]
     public void A_research_project_gets_a_plan_that_an_edit_does_not_repeat(
@@ -93,6 +98,28 @@ public sealed class JobTests : IDisposable
         Assert.Equal(from, plan.From);
         Assert.StartsWith(report, plan.Report[0]);
         Assert.True(AppImageBuilder.InstallsApart(plan, _scratch.DirectoryPath));
+    }
+
+    [Theory]
+    [InlineData("", "python a.py", "pip", "write `{from: condaforge/miniforge3, build: {}}`")]
+    [InlineData("", "uv run a.py", "pip", "without `uv run`")]
+    [InlineData("{from: condaforge/miniforge3, build: {}}", "python a.py", "Conda", "ignoring requirements.txt")]
+    public void A_project_with_two_lists_is_told_how_to_choose(string appfile, string command, string tool, string hint)
+    {
+        var project = ProjectOf(("requirements.txt", ""), ("environment.yml", ""), ("Appfile.yaml", appfile));
+        var request = new DeployRequest(_scratch.DirectoryPath) { Command = command };
+        var plan = JobPlanner.Plan(request, project, AppDefinition.Read(request));
+        Assert.Contains(tool, plan.Report[0]);
+        Assert.Contains(plan.Warnings, warning => warning.Contains(hint));
+    }
+
+    [Theory]
+    [InlineData("dependencies: [tqdm, pip: [a, -e .]]", """{"dependencies":["tqdm",{"pip":["a"]}]}""")]
+    [InlineData("dependencies:\n- tqdm\n- pip:\n  - '-e .' # ours", """{"dependencies":["tqdm"]}""")]
+    public void Conda_installs_the_packages_without_the_project(string file, string installed)
+    {
+        var recipe = ResearchRecipe.Detect(ProjectOf(("environment.yml", file)), wantsConda: false);
+        Assert.Contains(installed, recipe!.Dependencies!.Script);
     }
 
     [Fact]
@@ -115,6 +142,15 @@ public sealed class JobTests : IDisposable
         var failure = Record.Exception(() => new ResultArchive(target).Extract(new MemoryStream(tar)));
         Assert.True(failure is IOException or InvalidDataException);
         Assert.Equal([target], Directory.GetFileSystemEntries(_scratch.DirectoryPath));
+    }
+
+    [Fact]
+    public void A_hard_link_of_a_result_takes_no_space()
+    {
+        var tar = TestImage.Layer(TestImage.Text("a", "1"), TestImage.Link(TarEntryType.HardLink, "b", "a"));
+        new ResultArchive(_scratch.DirectoryPath).Extract(new MemoryStream(tar));
+        File.AppendAllText(_scratch["a"], "2");
+        Assert.Equal("12", File.ReadAllText(_scratch["b"]));
     }
 
     [Fact]
@@ -265,6 +301,11 @@ public sealed class JobTests : IDisposable
         Assert.Equal([JobState.Running, JobState.Waiting, JobState.Waiting], rows.Select(row => row.State));
         Assert.Equal(TimeSpan.FromMinutes(1), rows[0].TimeLeft);
         Assert.Equal(2, rows[0].Gpus);
+
+        var reservation = new JsonObject { ["podUid"] = jobs[1].Pods[0].Metadata.Uid };
+        reservation["startsBy"] = "1970-01-01T00:01:30Z";
+        var messages = rows.Select(row => row.WithReservation(reservation, DateTimeOffset.UnixEpoch).Message);
+        Assert.Equal([null, "starts within 90s", null], messages);
     }
 
     private static Job JobOf(string name, string user) => YamlDocuments.Read($$"""

@@ -156,6 +156,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Start a task of `job run` again elsewhere once its node has been unreachable for five minutes",
         check: "Its first copy may still run. Give a job that must not run twice `--lost-after never`");
 
+    internal static ClusterFeature UnattachedShells { get; } = Add(ProductRelease.V07, "unattached-shells",
+        "End a `job run -it` without a time limit once nobody has been attached for 15 minutes",
+        check: "Give such a job `--time` if it must outlive its terminal");
+
     internal static ClusterFeature RegistryShares { get; } = Add(ProductRelease.V07, "registry-shares",
         "Limit each namespace to half of the registry, unless `--registry-namespace-quota` is set",
         check: "A namespace that has more keeps its images, but cannot push");

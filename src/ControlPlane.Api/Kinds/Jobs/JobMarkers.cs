@@ -42,6 +42,9 @@ internal static class JobMarkers
     /// <summary>On a pod: for how long its node may be unreachable before it is given up, or <c>never</c>.</summary>
     public const string LostAfterSeconds = "controlplane.dev/lost-after-seconds";
 
+    /// <summary>On a pod: its node stops it after this long without an attach, exec or port-forward session.</summary>
+    public const string UnattachedSeconds = "controlplane.dev/unattached-seconds";
+
     /// <summary>A pod's condition, whose message names the files that its result lacks.</summary>
     public const string FilesNotKept = "controlplane.dev/FilesNotKept";
 

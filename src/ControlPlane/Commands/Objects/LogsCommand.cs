@@ -87,7 +87,7 @@ internal static class LogsCommand
     {
         try
         {
-            if (query.Follow) await WaitForJobAsync(terminal, cluster, what, cancellationToken);
+            if (query.Follow) await WaitForNodeAsync(terminal, cluster, what, cancellationToken);
             var (pod, failed) = await PodOf(cluster, what, cancellationToken);
             query = query with { Container = query.Container ?? failed };
             await using var log = await ProgressIndicator.ShowAsync(
@@ -144,19 +144,38 @@ internal static class LogsCommand
         }
     }
 
-    // A Job can wait in its queue for hours.
-    private static async Task WaitForJobAsync(Terminal terminal, Cluster cluster, string what, CancellationToken stop)
+    // A Job or a pod can wait in its queue for hours.
+    private static async Task WaitForNodeAsync(Terminal terminal, Cluster cluster, string what, CancellationToken stop)
     {
-        if (what.Split('/') is not [var type, { Length: > 0 } name]) return;
-        if ((await cluster.ResourceAsync(type, stop)).Kind != Job.Resource.Kind || await HasStartedAsync()) return;
+        var parts = what.Split('/', 2);
+        if (parts[^1].Length == 0 || parts[^1].Contains('/')) return;
+        var resource = parts is [var type, _] ? await cluster.ResourceAsync(type, stop) : Pod.Resource;
+        var isPod = resource.Kind == Pod.Resource.Kind;
+        if ((!isPod && resource.Kind != Job.Resource.Kind) || await HasStartedAsync()) return;
+        if (isPod) what = $"pod/{parts[^1]}";
         terminal.Error.WriteLine($"Waiting for {what} to start; see why with: controlplane describe {what}");
         var interval = TimeSpan.FromSeconds(1);
         await Poll.UntilAsync(HasStartedAsync, interval, Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
 
         async Task<bool> HasStartedAsync()
         {
-            var job = await cluster.Client.GetAsync(new(Job.Resource, cluster.Namespace, name), stop);
+            if (isPod) return !await IsQueuedAsync(cluster, parts[^1], stop);
+            var job = await cluster.Client.GetAsync(new(Job.Resource, cluster.Namespace, parts[^1]), stop);
             return job.As<Job>().IsFinished || (await PodsOf(cluster, job, stop)).Any(pod => pod.As<Pod>().IsBound);
+        }
+    }
+
+    // The log of a pod may be readable although the pod is not, or is gone.
+    private static async Task<bool> IsQueuedAsync(Cluster cluster, string name, CancellationToken stop)
+    {
+        try
+        {
+            var pod = (await cluster.Client.GetAsync(new(Pod.Resource, cluster.Namespace, name), stop)).As<Pod>();
+            return pod is { IsAlive: true, IsBound: false };
+        }
+        catch (ApiException unknown) when (unknown.Status.Code is 403 or 404)
+        {
+            return false;
         }
     }
 

@@ -80,6 +80,24 @@ public sealed class TaskAdmissionTests
         Assert.Equal(expected, pod.ToDocument().TextOrNull("metadata", "annotations", JobMarkers.LostAfterSeconds));
     }
 
+    [Theory]
+    [InlineData("true", "true", "null", "900")]
+    [InlineData("false", "true", "null", null)]
+    [InlineData("true", "false", "null", null)]
+    [InlineData("true", "true", "60", null)]
+    [Trait("FeatureOff", "unattached-shells"), Trait("FeatureOn", "unattached-shells")]
+    public async Task Only_a_task_on_a_terminal_without_a_time_limit_needs_a_session(
+        string isEnabled, string tty, string deadline, string? expected)
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
+        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
+            $"metadata: {{namespace: kube-system}}, data: {{unattached-shells: '{isEnabled}'}}");
+        var pod = await api.CreateAsync(Pod.Resource, "task", $"metadata: {{labels: {{{JobMarkers.NameLabel}: a}}}}, "
+            + $"spec: {{containers: [{{name: a, image: a, tty: {tty}}}], activeDeadlineSeconds: {deadline}}}");
+        Assert.Equal(expected, pod.ToDocument().TextOrNull("metadata", "annotations", JobMarkers.UnattachedSeconds));
+    }
+
     private sealed class NoExec : IAuthorizer
     {
         public bool Allows(Caller caller, in AccessRequest request) => request.Subresource != "exec";
