@@ -1,6 +1,4 @@
 using System.Formats.Tar;
-using System.Security.Cryptography;
-using System.Text;
 using System.Text.RegularExpressions;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
@@ -197,14 +195,7 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         Publish("private", PythonPackages.OfModule("billing", "1.0", "ORIGIN = 'changed'"));
         Assert.Contains("Hash mismatch", await _app.RunAsync(1, "deploy", "shop"));
 
-        void Publish(string index, PythonWheel wheel)
-        {
-            var file = $"{index}/files/{wheel.FileName}";
-            var hash = Convert.ToHexStringLower(SHA256.HashData(wheel.Content));
-            var page = $"<a href=\"/v2/{file}#sha256={hash}\">{wheel.FileName}</a>";
-            _app.Registry.Add(file, wheel.Content);
-            _app.Registry.Add($"{index}/simple/{wheel.FileName.Split('-')[0]}/", Encoding.UTF8.GetBytes(page));
-        }
+        void Publish(string index, PythonWheel wheel) => wheel.Publish(_app.Registry, index);
     }
 
     private static TarEntry Wheel(string version) =>

@@ -1,5 +1,6 @@
 using System.Formats.Tar;
 using System.IO.Compression;
+using System.Security.Cryptography;
 using System.Text;
 using ControlPlane.Harness.Images;
 
@@ -65,5 +66,15 @@ internal sealed record PythonWheel(string FileName, byte[] Content)
         var entry = TestImage.Text($"wheels/{FileName}", "");
         entry.DataStream = new MemoryStream(Content);
         return entry;
+    }
+
+    /// <summary>Serves the file in the package index <c>/v2/INDEX/simple</c>.</summary>
+    public void Publish(FakeRegistry registry, string index)
+    {
+        var file = $"{index}/files/{FileName}";
+        var hash = Convert.ToHexStringLower(SHA256.HashData(Content));
+        var page = $"<a href=\"/v2/{file}#sha256={hash}\">{FileName}</a>";
+        registry.Add(file, Content);
+        registry.Add($"{index}/simple/{FileName.Split('-')[0]}/", Encoding.UTF8.GetBytes(page));
     }
 }

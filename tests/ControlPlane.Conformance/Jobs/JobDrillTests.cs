@@ -1,7 +1,9 @@
 using System.Diagnostics;
+using System.Formats.Tar;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Conformance.Machines;
 using ControlPlane.Harness.Images;
@@ -44,17 +46,130 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
     [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "jobs")]
-    public async Task A_sweep_finishes_by_itself_although_a_node_loses_power()
+    public async Task A_team_deploys_and_runs_a_job_while_another_fills_the_registry_and_the_nodes_results()
     {
+        _cluster.Pool.ServerFlags = " --registry-quota 50Mi";
+        var link = TestImage.Layer(TestImage.Link(TarEntryType.SymbolicLink, "bin", "usr/bin"));
+        var shell = TestImage.Of([], [TestImage.Binaries("sh", "cat", "sleep", "wc"), link]);
+        _cluster.Pool.Registry.Add("library/shell", shell);
+        await _cluster.StartAsync(nodeCount: 1);
+        var flood = await _cluster.RunAsync("""
+            for run in 1 2 3 4 5 6 7 8; do
+              head -c 10M /dev/urandom >data; [ $run = 1 ] || detach=--detach
+              controlplane job run --from shell --cpus 10m $detach -- 'cat data >/output/a'
+            done
+            """, exitCode: 1);
+        Assert.Contains("half of the registry", flood.Error);
+        await using var waiting = _cluster.Start("controlplane job run --image tools --cpus 10m -- id");
+        await waiting.WaitForLineAsync("have reached this node's limit");
+
+        _cluster.Write("store/Procfile", "worker: sleep 1000");
+        var other = await _cluster.RunAsync("""
+            cd ..; controlplane user add bob --role edit -n shop --kubeconfig kubeconfig
+            export KUBECONFIG=$PWD/bob.kubeconfig; cd store; head -c 6M /dev/urandom >assets
+            controlplane deploy --from shell
+            controlplane job run --name report --from shell --cpus 10m -- 'wc -c <assets >size'
+            controlplane job fetch report; cat results/report/0/size
+            """);
+        Assert.EndsWith($"{6 << 20}", other.Output.Trim());
+        Assert.False(waiting.HasExited);
+    }
+
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "jobs")]
+    public async Task A_job_ends_with_rank_0_and_a_sweep_avoids_a_bad_GPU_until_that_is_withdrawn()
+    {
+        const string run = "controlplane job run --image tools --cpus 10m --gpus 1";
         await _cluster.StartAsync(nodeCount: 2);
-        await using var client = _cluster.Start("controlplane job run --name lr --image tools --array 0-7 --gpus 1 "
-            + "--cpus 10m --lost-after 1s --volume images:/data:ro -- 'until [ -e /data/go ]; do sleep 1; done'");
-        foreach (var index in Enumerable.Range(0, 8)) await _cluster.RunningTaskAsync("lr", index);
-        _cluster.Pool.CutPower("machine-1");
+        var gang = await _cluster.RunAsync($"""
+            {run} --name ray --nodes 2 --end-with-rank-0 --volume images:/data -- sh -c 'id -u >/output/user
+              if [ $NODE_RANK = 1 ]; then id >/data/joined; sleep 1000; fi; until [ -e /data/joined ]; do sleep 1; done'
+            controlplane job fetch ray; cat results/ray/0/user; controlplane job list
+            """);
+        Assert.Matches("1000\n(.*\n)+ray +ann +Succeeded", gang.Output);
+
+        const string task = "'[ $DEVICES != a1 ]; until [ -e /data/go ]; do sleep 1; done'";
+        await using var sweep = _cluster.Start($"{run} --name lr --array 0-23 --volume images:/data -- sh -ec {task}");
+        await sweep.WaitForLineAsync("the job now avoids machine-1");
         _cluster.Write("images/go", "");
-        Assert.Equal(0, await client.WaitForExitAsync());
-        Assert.Contains("was interrupted", client.Output);
-        Assert.Contains("Fetched 8 of 8", (await _cluster.RunAsync("controlplane job fetch lr")).Output);
+        Assert.Equal(1, await sweep.WaitForExitAsync());
+        output.WriteLine(sweep.Output);
+        Assert.InRange(Regex.Count(sweep.Output, @"exited with code 1 \(node machine-1, GPU a1\)"), 3, 8);
+
+        await _cluster.OpenOnlyAsync(1);
+        await _cluster.Admin.PatchAsync(
+            "/api/v1/nodes/machine-1", "metadata: {annotations: {controlplane.dev/withdrawn-devices: a1}}");
+        await _cluster.Admin.UntilAsync(
+            "/api/v1/nodes/machine-1", node => node.Text("status", "allocatable", "nvidia.com/gpu") == "3");
+        await _cluster.RunAsync("controlplane job retry lr");
+    }
+
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "jobs")]
+    public async Task A_job_explains_itself_after_its_pod_is_gone_and_as_one_run_of_a_CronJob()
+    {
+        const string run = "controlplane job run --from tools --cpus 10m";
+        await _cluster.StartAsync(nodeCount: 1);
+        _cluster.Write("model/run.sh", "[ -e step ] && exit 0; id >step; head -c 9M /dev/zero >weights; exit 3");
+        await _cluster.RunAsync($"{run} --name train --resume -- sh run.sh", exitCode: 3);
+        var pods = await _cluster.Admin.UntilAsync("/api/v1/namespaces/research/pods", _ => true);
+        var pod = $"/api/v1/namespaces/research/pods/{pods.Items("items").Single().Text("metadata", "name")}";
+        await _cluster.Admin.DeleteAsync(pod);
+        await _cluster.Admin.UntilAsync(pod, left => left is null);
+        var later = await _cluster.RunAsync("controlplane job list; controlplane job logs -f train", exitCode: 3);
+        Assert.Contains("task 0 exited with code 3 (node machine-1)", later.Output);
+        var resumed = await _cluster.RunAsync("controlplane job retry train; controlplane job fetch train");
+        Assert.Contains("which are incomplete: weights (9", resumed.Error);
+
+        var printed = await _cluster.RunAsync($"{run} --name nightly -o json -- sh -c 'hostname >/output/host'");
+        var job = JsonNode.Parse(printed.Output).Items("items").Single();
+        var template = $"{{metadata: {{labels: {job.At("metadata", "labels")}}}, spec: {job.At("spec")}}}";
+        await _cluster.Admin.CreateAsync("/apis/batch/v1/namespaces/research/cronjobs",
+            $"{{metadata: {{name: nightly}}, spec: {{schedule: '@every 5s', jobTemplate: {template}}}}}");
+        await _cluster.Admin.UntilAsync(
+            "/apis/batch/v1/namespaces/research/jobs?labelSelector=controlplane.dev/job=nightly",
+            list => list.Items("items").Count(one => one.Number("status", "succeeded") == 1) >= 2);
+        await _cluster.Admin.PatchAsync("/apis/batch/v1/namespaces/research/cronjobs/nightly", "spec: {suspend: true}");
+        var runs = Regex.Matches((await _cluster.RunAsync("controlplane job list")).Output, @"nightly-\d+");
+        foreach (var name in (string[])[runs[^2].Value, runs[^1].Value])
+        {
+            await _cluster.RunAsync(
+                $"controlplane job logs -f {name}; controlplane job fetch {name}; grep {name} results/{name}/0/host");
+        }
+
+        Assert.Contains("Fetched 1 of 1", (await _cluster.RunAsync("controlplane job fetch nightly")).Output);
+    }
+
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "jobs")]
+    public async Task A_shell_ends_once_its_terminal_is_gone_and_its_log_can_be_followed_before_it_has_a_node()
+    {
+        await _cluster.StartAsync(nodeCount: 1);
+        await _cluster.OpenOnlyAsync(0);
+        await using var shell = _cluster.Start(
+            "script -qefc 'controlplane job run --name shell --image tools -it -- sh' /dev/null");
+        var pods = await _cluster.Admin.UntilAsync("/api/v1/namespaces/research/pods", all => all.Items("items").Any());
+        var pod = pods.Items("items").Single();
+        var name = pod.Text("metadata", "name");
+        Assert.Equal("900", pod.Text("metadata", "annotations", JobMarkers.UnattachedSeconds));
+        await using var log = _cluster.Start($"controlplane logs -f {name}");
+        await log.WaitForLineAsync($"Waiting for pod/{name} to start");
+        await _cluster.OpenOnlyAsync(1);
+        await shell.WaitForLineAsync("press Enter");
+        shell.WriteLine("trap 'exit' TERM; echo $((6 * 7))");
+        await log.WaitForLineAsync("42");
+
+        // Long enough for two checks of the agent.
+        await _cluster.Admin.PatchAsync($"/api/v1/namespaces/research/pods/{name}",
+            $"metadata: {{annotations: {{{JobMarkers.UnattachedSeconds}: '1'}}}}");
+        shell.WriteLine("sleep 12; echo $((7 * 7)); sleep 1000");
+        await log.WaitForLineAsync("49");
+        shell.KillTree();
+        var ended = await _cluster.RunAsync("controlplane job logs -f shell || controlplane job list");
+        Assert.Contains("nobody was attached for 1 s", ended.Output);
     }
 
     [SlowFact]
@@ -73,11 +188,11 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
             "mkdir data; head -c 20M /dev/urandom | split -b 20k -a 3 - data/; touch -d 2020-1-1 data/*");
         const string run = "controlplane job run -- python -c 'import fit, os; print(len(os.listdir(\"data\")))'";
         Assert.Equal("edit 0\n1024", (await _cluster.RunAsync(run)).Output.Trim());
-        var before = BlobBytes();
+        var before = _cluster.RegistryBytes;
         _cluster.Write("model/src/fit/__init__.py", "import large; print('edit 1')");
         var second = await _cluster.RunAsync($"CONTROLPLANE_REGISTRIES=docker.io=http://127.0.0.1:1 {run}");
         Assert.Equal("edit 1\n1024", second.Output.Trim());
-        Assert.InRange(BlobBytes() - before, 1, 1 << 20);
+        Assert.InRange(_cluster.RegistryBytes - before, 1, 1 << 20);
     }
 
     [SlowFact]
@@ -85,18 +200,8 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
     [Trait("Part", "jobs")]
     public async Task PyTorch_trains_on_two_nodes_and_resumes_after_a_preemption()
     {
-        var layer = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_PYTORCH");
-        Assert.SkipWhen(layer is null, "run .ci/long jobs, which downloads PyTorch");
+        _cluster.AddPyTorch();
         await _cluster.StartAsync(nodeCount: 2);
-
-        // The packages are only unpacked, so no alternative is linked.
-        const string root = "/usr/lib/x86_64-linux-gnu";
-        var libraries = $"LD_LIBRARY_PATH={root}/openblas-pthread:{root}/blas:{root}/lapack";
-
-        // On Python 3.11, PyTorch 1.13 cannot parse its own defaults of these two. No process has the local rank 9.
-        var variables = new JsonArray("PATH=/usr/bin", libraries, "PET_REDIRECTS=9:1", "PET_TEE=9:1");
-        var program = new JsonObject { ["Env"] = variables };
-        _cluster.Pool.Registry.Add("library/pytorch", TestImage.Of(program, [File.ReadAllBytes(layer)]));
         _cluster.Write("model/ddp.py", Training);
         await using var client = _cluster.Start("controlplane job run --name ddp --from pytorch --nodes 2 --gpus 1 "
             + "--volume checkpoints:/checkpoints -- torchrun ddp.py");
@@ -122,7 +227,7 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
         await _cluster.AddPythonAsync(PythonPackages.Of("large", "1", [("large.py", []), ("large.bin", weights)]));
         _cluster.Write("model/requirements.txt", "large\n");
         Assert.Contains("build: running", (await _cluster.RunAsync("controlplane job run -- python -m large")).Error);
-        var before = BlobBytes();
+        var before = _cluster.RegistryBytes;
         Assert.True(before > weights.Length);
         for (var edit = 1; edit <= 5; edit++)
         {
@@ -130,16 +235,14 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
             var clock = Stopwatch.StartNew();
             await using var client = _cluster.Start("controlplane job run -- python train.py");
             await client.WaitForLineAsync($"edit {edit}");
-            output.WriteLine($"first output after {clock.ElapsedMilliseconds} ms; {BlobBytes() - before} bytes added");
+            var addedBytes = _cluster.RegistryBytes - before;
+            output.WriteLine($"first output after {clock.ElapsedMilliseconds} ms; {addedBytes} bytes added");
             Assert.Equal(0, await client.WaitForExitAsync());
             Assert.DoesNotContain("build:", client.Output);
         }
 
-        Assert.InRange(BlobBytes() - before, 1, 1 << 20);
+        Assert.InRange(_cluster.RegistryBytes - before, 1, 1 << 20);
     }
-
-    private long BlobBytes() => new DirectoryInfo(_cluster.Scratch["server/registry"])
-        .GetFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
 
     [SlowFact]
     [Trait("Suite", "Long")]

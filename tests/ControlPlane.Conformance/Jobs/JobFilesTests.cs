@@ -1,5 +1,3 @@
-using ControlPlane.Api.Documents;
-
 namespace ControlPlane.Conformance.Jobs;
 
 /// <summary>What becomes of a task's files and processes. The second node runs containerd.</summary>
@@ -35,7 +33,7 @@ public sealed class JobFilesTests(ITestOutputHelper output) : IAsyncDisposable
         await using var next = _cluster.Start($"{Run} --input train:/in -- id");
         await next.WaitForLineAsync("once job train, its input, has succeeded");
 
-        await DrainAsync(from: 2, to: 1);
+        await _cluster.DrainAsync("train", from: 2, to: 1);
         await client.WaitForLineAsync("run 1 as job");
         await _cluster.RunAsync("controlplane job cancel train");
         Assert.Equal(1, await client.WaitForExitAsync());
@@ -60,16 +58,6 @@ public sealed class JobFilesTests(ITestOutputHelper output) : IAsyncDisposable
         await FillAsync();
     }
 
-    private async Task DrainAsync(int from, int to)
-    {
-        await _cluster.OpenOnlyAsync(to);
-        var pod = await _cluster.RunningTaskAsync("train", 0);
-        Assert.Equal($"machine-{from}", pod.Text("spec", "nodeName"));
-        var name = pod.Text("metadata", "name");
-        await _cluster.Admin.CreateAsync($"/api/v1/namespaces/research/pods/{name}/eviction",
-            $"{{apiVersion: policy/v1, kind: Eviction, metadata: {{name: {name}}}}}");
-    }
-
     private async Task EndAsBeforeAsync(int node)
     {
         await _cluster.OpenOnlyAsync(node);
@@ -78,9 +66,11 @@ public sealed class JobFilesTests(ITestOutputHelper output) : IAsyncDisposable
         var missing = _cluster.RunAsync($"{Run} -- missing", exitCode: 128);
         var killed = _cluster.RunAsync($"{Run} --gpus 1 -- sh -c 'kill -KILL $$'", exitCode: 137);
         var stubborn = _cluster.RunAsync($"{Run} --time 2s --grace 1s -- sh -c \"trap '' TERM; sleep 1000\"", 124);
-        await Task.WhenAll(terminal, missing, killed, stubborn);
+        var signaled = _cluster.RunAsync(
+            $"{Run} -- sh -c 'trap \"exit 5\" USR1; sleep 1000 & kill -WINCH $PPID; kill -USR1 $PPID; wait'", 5);
+        await Task.WhenAll(terminal, missing, killed, stubborn, signaled);
         Assert.Contains("executable file not found in $PATH", (await missing).Error);
-        Assert.Matches($@"\(node machine-{node}, GPU [a-d]\)", (await killed).Error);
+        Assert.Matches($@"\(node machine-{node}, GPU [a-d]{node}\)", (await killed).Error);
     }
 
     // The limit is 8 MiB.

@@ -11,8 +11,8 @@ using ControlPlane.Harness.Images;
 namespace ControlPlane.Conformance.Jobs;
 
 /// <summary>
-/// Nodes with four mock GPUs each, and the user <c>ann</c>, who has <c>edit</c> in the restricted namespace
-/// <c>research</c>. The guide's claims are directories of this host, which all nodes see.
+/// Nodes with four mock GPUs each, such as <c>a1</c> to <c>d1</c>, and the user <c>ann</c>, who has <c>edit</c> in the
+/// restricted namespace <c>research</c>. The guide's claims are directories of this host, which all nodes see.
 /// </summary>
 internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposable
 {
@@ -28,19 +28,26 @@ internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposab
     /// <summary>Whether every second node runs its pods with containerd.</summary>
     public bool HasContainerd { get; init; }
 
+    /// <summary>Whether a node keeps only 8 MiB of a namespace's results.</summary>
+    public bool LimitsResults { get; init; } = true;
+
+    public long RegistryBytes => new DirectoryInfo(Scratch["server/registry"])
+        .GetFiles("*", SearchOption.AllDirectories).Sum(file => file.Length);
+
     public static IEnumerable<string> GuideBlocks(string language) =>
         Regex.Matches(Repository.Read("docs/guides/jobs.md"), $"(?s)```{language}\n(.*?)\n```")
             .Select(match => match.Groups[1].Value);
 
     public async Task StartAsync(int nodeCount)
     {
-        string[] kinds = ["few-results", HasContainerd ? "few-results-containerd" : "few-results"];
+        var kind = LimitsResults ? "few-results" : "gpus";
+        string[] kinds = [kind, HasContainerd ? $"{kind}-containerd" : kind];
         await Pool.StartAsync([.. Enumerable.Range(0, nodeCount).Select(index => kinds[index % 2])]);
         Admin = new(Pool.KubeConfig);
         foreach (var number in Enumerable.Range(1, nodeCount))
         {
             var directory = Scratch[$"machine-{number}/kubelet/device-plugins"];
-            _plugins.Add(new(directory, "nvidia.com/gpu", "a", "b", "c", "d"));
+            _plugins.Add(new(directory, "nvidia.com/gpu", [.. "abcd".Select(letter => $"{letter}{number}")]));
             await _plugins[^1].StartAsync();
         }
 
@@ -69,14 +76,34 @@ internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposab
     }
 
     /// <summary>Adds the image <c>python:3</c>, whose directory <c>/wheels</c> stands in for PyPI.</summary>
-    public async Task AddPythonAsync(PythonWheel wheel)
+    public async Task<TestImage> AddPythonAsync(params PythonWheel[] wheels)
     {
-        var image = new DebianImage("python3", "python3-pip", "python3-setuptools", "python3-wheel", "bash")
+        var packages = new DebianImage(
+            "python3", "python3-pip", "python3-setuptools", "python3-wheel", "bash", "libzstd1")
         {
             Variables = ["PIP_NO_INDEX=1", "PIP_FIND_LINKS=/wheels"],
         };
         var link = TestImage.Link(TarEntryType.SymbolicLink, "usr/bin/python", "python3");
-        Pool.Registry.Add("library/python:3", await image.BuildAsync(Scratch, TestImage.Layer(link, wheel.ToEntry())));
+        var image = await packages.BuildAsync(Scratch, TestImage.Layer([link, .. wheels.Select(one => one.ToEntry())]));
+        Pool.Registry.Add("library/python:3", image);
+        return image;
+    }
+
+    /// <summary>Adds the image <c>pytorch</c>, or skips the test.</summary>
+    public void AddPyTorch()
+    {
+        var layer = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_PYTORCH");
+        Assert.SkipWhen(layer is null, "run .ci/long jobs, which downloads PyTorch");
+
+        // The packages are only unpacked, so no alternative is linked.
+        const string root = "/usr/lib/x86_64-linux-gnu";
+        var libraries = $"LD_LIBRARY_PATH={root}/openblas-pthread:{root}/blas:{root}/lapack";
+
+        // On Python 3.11, PyTorch 1.13 cannot parse its own defaults of these two. No process has the local rank 9.
+        var variables = new JsonArray("PATH=/usr/bin", libraries, "PET_REDIRECTS=9:1", "PET_TEE=9:1");
+        var program = new JsonObject { ["Env"] = variables };
+        Pool.Registry.Add(
+            "library/pytorch", TestImage.Of(program, [TestImage.Binaries("bash"), File.ReadAllBytes(layer)]));
     }
 
     public async Task AddTeamAsync(string name, string queueSpec, string level = "baseline")
@@ -101,6 +128,17 @@ internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposab
             """);
         await Admin.UntilAsync($"/api/v1/namespaces/shop/pods/{urgent.Text("metadata", "name")}",
             now => now.Text("status", "phase") == "Succeeded");
+    }
+
+    /// <summary>Cordons all nodes but one, and evicts a job's first task from its node.</summary>
+    public async Task DrainAsync(string job, int from, int to)
+    {
+        await OpenOnlyAsync(to);
+        var pod = await RunningTaskAsync(job, 0);
+        Assert.Equal($"machine-{from}", pod.Text("spec", "nodeName"));
+        var name = pod.Text("metadata", "name");
+        await Admin.CreateAsync($"/api/v1/namespaces/research/pods/{name}/eviction",
+            $"{{apiVersion: policy/v1, kind: Eviction, metadata: {{name: {name}}}}}");
     }
 
     public async Task<JsonObject> RunningTaskAsync(string job, int index)

@@ -22,6 +22,7 @@ assert ctypes.CDLL(None).prctl(22, 2, struct.pack("HP", len(steps), ctypes.addre
 os.execv(sys.argv[1], sys.argv[1:])'
 
 case $kind in
+gpus*) set -- "$@" --kubelet-dir "$folder/kubelet" ;;
 few-results*) set -- "$@" --job-results-size 8Mi --kubelet-dir "$folder/kubelet" ;;
 esac
 
@@ -48,7 +49,7 @@ without-root)
   # It may still use the files of the test.
   set -- setpriv --reuid 65534 --inh-caps +dac_override --ambient-caps +dac_override "$@" ;;
 without-containerd) runtime=oci:$folder/none.sock ;;
-containerd | few-results-containerd)
+containerd | gpus-containerd | few-results-containerd)
   runtime=oci
   for own in /run /var/lib /etc/containerd; do mount -t tmpfs own $own; done
   cp "$(dirname "$0")"/../containerd/* /etc/containerd/
