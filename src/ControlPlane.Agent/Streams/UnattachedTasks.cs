@@ -1,6 +1,7 @@
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 using ControlPlane.Platform;
 
@@ -26,7 +27,7 @@ internal sealed class UnattachedTasks(PodRunner runner, TimeProvider time, TaskS
             var isRunning = actor.State is { IsOver: false, Stop: null } && actor.Running().Any();
             if (!isRunning || actor.HasSession) continue;
             var since = idleSince[actor.Uid] = _idleSince.GetValueOrDefault(actor.Uid, time.GetTimestamp());
-            var limit = TimeSpan.FromSeconds(seconds);
+            var limit = Saturating.Seconds(seconds);
             if (time.GetElapsedTime(since) < limit) continue;
             var message = $"nobody was attached for {Durations.Exact(limit)}; with --time, it runs until that limit";
             runner.Evict(actor, StopCause.DeadlineExceeded, message, PodStateMachine.GracePeriodOf(actor.Pod));
