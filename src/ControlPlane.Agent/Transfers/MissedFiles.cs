@@ -34,8 +34,8 @@ internal sealed class MissedFiles
 
     /// <summary>
     /// Adds what is older than the archive and is not in it: it has moved from a directory that had not been read to
-    /// one that had. Also adds a deletion if a new file may have its data, as after a compaction. Call it after the
-    /// last entry.
+    /// one that had. Also adds a deletion if a file that was written meanwhile may have its data, as after a
+    /// compaction. Call it after the last entry.
     /// </summary>
     /// <param name="onEntry">May throw to cancel.</param>
     public void AddMoved(int directory, int depthMax, Action onEntry)
@@ -52,7 +52,8 @@ internal sealed class MissedFiles
                 onEntry();
                 if (FileSyscalls.StatusOf(parent, name) is not { IsMountPoint: false } status) continue;
                 var isNew = status.Created.CompareTo(_started) >= 0;
-                hasNewData |= isNew && status is { Type: FileStatus.RegularType, SizeBytes: > 0 };
+                var isWritten = isNew || status.Modified.CompareTo(_started) >= 0;
+                hasNewData |= isWritten && status is { Type: FileStatus.RegularType, SizeBytes: > 0 };
                 if (!isNew && _archivedInodes.BinarySearch(status.Inode) < 0)
                 {
                     Add($"{path}/{name}", "moved");

@@ -84,6 +84,8 @@ public sealed class VolumeArchiverTests : IDisposable
     [InlineData("mv new/* cur; rm -r old", "./cur/N moved, ./cur/N moved, ./cur/N moved, and 1 more changed")]
     [InlineData("rm -r old new/1", null)]
     [InlineData("echo 1 >compacted; rm -r old", "./old vanished")]
+    [InlineData("echo 1 >>cur/0; rm -r old", "./old vanished")]
+    [InlineData("echo more >>journal; rm -r old", "./old vanished")]
     [InlineData("echo more >>journal", null)]
     [InlineData("mv cur/0 new; touch cur/added; echo 2 >next; mv next journal", null)]
     public async Task A_copy_reports_what_it_has_missed(string script, string? expected)
