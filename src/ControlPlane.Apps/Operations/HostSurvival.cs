@@ -7,7 +7,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
 
@@ -72,10 +71,14 @@ internal sealed record HostSurvival(IReadOnlyList<string> Obstacles, IReadOnlyLi
         }
 
         var pods = await DatabaseReport.OrNullAsync(store.ListAsync(Pod.Resource, stop)) ?? [];
-        var webNodes = pods.Select(one => one.As<Pod>()).Where(pod => pod is { IsAlive: true, IsBound: true })
-            .Where(pod => pod.Metadata.Labels?.GetValueOrDefault(AppLabels.Process) == Procfile.Web)
-            .DistinctBy(pod => pod.Spec.NodeName).Count();
-        if (webNodes == 1) pauses.Add("web runs on one node, and must first start on another");
+        var nodesByProcess = pods.Select(one => one.As<Pod>()).Where(pod => pod is { IsAlive: true, IsBound: true })
+            .ToLookup(pod => pod.Metadata.Labels?.GetValueOrDefault(AppLabels.Process), pod => pod.Spec.NodeName);
+        var another = nodes is null ? "another, if the cluster has one" : "another";
+        foreach (var process in app.LongRunning.Where(process => nodesByProcess[process].Distinct().Count() == 1))
+        {
+            pauses.Add($"{process} runs on one node, and must first start on {another}");
+        }
+
         return new(obstacles, pauses);
     }
 

@@ -175,6 +175,19 @@ public sealed class AppVolumeTests : IDisposable
         Assert.Equal("Survives a host: no, because redis is a single instance", await SurvivalAsync());
     }
 
+    [Fact]
+    public async Task A_worker_on_one_node_is_named()
+    {
+        var app = App("{}") with { Processes = new Dictionary<string, string> { ["worker"] = "work" } };
+        var release = new AppRelease(1, app, "", "").ToConfigMap(_context.Store);
+        await _context.Store.CreateAsync(ConfigMap.Resource, release, Stop);
+        Api.Create(Pod.Resource, Yaml("""
+            metadata: {name: w, namespace: ns, labels: {controlplane.dev/app: shop, controlplane.dev/process: worker}}
+            spec: {nodeName: n1, containers: [{name: worker, image: i}]}
+            """));
+        Assert.StartsWith("Survives a host: after a pause, because worker runs on one node", await SurvivalAsync());
+    }
+
     [Theory]
     [InlineData($"replicas: 3, {Data}", $"replicas: 3, {Data}", "0.7", false)]
     [InlineData($"replicas: 3, {Data}", $"replicas: 3, {Data}", "0.6", true)]
