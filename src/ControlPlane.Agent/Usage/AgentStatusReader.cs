@@ -22,6 +22,7 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
     {
         var tunnel = probesPeers && Network is not null ? await Network.ProbeAsync(cancellationToken) : null;
         var disk = new DriveInfo(Path.GetFullPath(dataDirectory));
+        var volumes = Path.GetFullPath(Path.Combine(dataDirectory, "volumes"));
         var inodes = Inodes.Of(dataDirectory);
         var (count, failedCount, duration) = PullCounters.Totals;
         return new()
@@ -31,6 +32,7 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
             CpuSeconds = Environment.CpuUsage.TotalTime.TotalSeconds,
             DiskSizeBytes = disk.TotalSize,
             DiskFreeBytes = disk.AvailableFreeSpace,
+            VolumesFreeBytes = (Directory.Exists(volumes) ? new DriveInfo(volumes) : disk).AvailableFreeSpace,
             DiskInodes = inodes.Total > 0 ? new(inodes.Total, inodes.Total - inodes.Free, inodes.Free) : null,
             DiskStallSeconds = Disk?.Stall.TotalSeconds ?? 0,
             CertificateExpires = (client as HttpResourceClient)?.Connection.Config.ClientCertificate?.Invoke().NotAfter,

@@ -24,6 +24,9 @@ public sealed record AgentStatus
     /// <summary>How long a write to that file system has been blocked. Zero from older agents.</summary>
     public double DiskStallSeconds { get; init; }
 
+    /// <summary>The free space for local volumes, which can have their own disk. Null from older agents.</summary>
+    public long? VolumesFreeBytes { get; init; }
+
     /// <summary>Null if the agent has no client certificate.</summary>
     public DateTimeOffset? CertificateExpires { get; init; }
 

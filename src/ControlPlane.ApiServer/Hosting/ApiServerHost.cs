@@ -141,6 +141,8 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// <summary>Reads the usage history of all namespaces and nodes, without authorization.</summary>
     public IUsageHistory UsageHistory { get; private init; } = null!;
 
+    private AgentConnections Agents { get; init; } = null!;
+
     /// <summary>Reads the log history in process, without authorization.</summary>
     internal ILogHistory LogHistory { get; private init; } = null!;
 
@@ -211,6 +213,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             {
                 Metrics = metrics,
                 Pings = connections,
+                Agents = connections,
                 LogHistory = new LogHistoryReader(pipeline, connections),
                 UsageHistory = new UsageHistoryReader(pipeline, connections),
             };
@@ -242,6 +245,14 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// Returns the user who wrote a revision, or null if the write is too old or went through another server.
     /// </summary>
     public string? WriterOf(long revision) => _pipeline.Writers.Find(revision);
+
+    /// <summary>Returns a node's free space for local volumes, or null if its agent does not report it.</summary>
+    public async Task<long?> ReadVolumesFreeBytesAsync(string node, CancellationToken cancellationToken)
+    {
+        var usage = await UsageMetrics.CollectAsync(
+            Agents, [node], _pipeline.Context.Time, cancellationToken, includesAgent: true);
+        return usage.FindAgent(node)?.VolumesFreeBytes;
+    }
 
     /// <summary>Runs a session of the server itself with a node's agent. It is not authorized.</summary>
     public async Task RunSessionAsync(

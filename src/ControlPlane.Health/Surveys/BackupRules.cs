@@ -9,6 +9,7 @@ internal static class BackupRules
     private const string Stale = "controlplane_volume_backup_stale", Missing = "controlplane_volume_backup_missing";
     private const string Checked = "controlplane_volume_backup_checked";
     private const string NodeDeleted = "controlplane_volume_node_deleted";
+    private const string AboveSize = "controlplane_volume_above_size";
     private const string ArchiveFailing = "controlplane_database_archive_failing";
     private const string ReadError = "read the error: kubectl get configmap -n kube-system controlplane-backup -o yaml";
 
@@ -27,6 +28,8 @@ internal static class BackupRules
             (leader, _) => leader[Checked] == 1 && leader.IsComplete(ArchiveFailing)),
         SurveyRule.OfLeader("claim-node", DoctorCheck.Disks, StrandedClaims,
             (leader, _) => leader[Checked] == 1 && leader.IsComplete(NodeDeleted)),
+        SurveyRule.OfLeader("claim-size", DoctorCheck.Disks, OverfullClaims,
+            (leader, _) => leader[Checked] == 1 && leader.IsComplete(AboveSize)),
         SurveyRule.ForDoctorOnly("database-scripts", DoctorCheck.Versions, OutdatedDatabases,
             because: "it is a step of an upgrade, of which every deploy warns too"),
         SurveyRule.OfLeader("backup", DoctorCheck.Backup, OfCluster),
@@ -100,6 +103,13 @@ internal static class BackupRules
         {
             Key = claim,
             Severity = ProblemSeverity.Error,
+        });
+
+    private static IEnumerable<Symptom> OverfullClaims(Scrape leader) =>
+        ClaimsWith(leader, AboveSize).Select(claim => new Symptom($"claim {claim}", "has more data than its size",
+            "check that its node's disk has room, and raise `size` in Appfile.yaml, or the claim's request")
+        {
+            Key = claim,
         });
 
     private static IEnumerable<Symptom> OutdatedDatabases(ClusterSurvey survey)

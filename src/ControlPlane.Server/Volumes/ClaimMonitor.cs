@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Client.Informers;
@@ -86,6 +87,26 @@ internal sealed class ClaimMonitor(ControllerContext context)
            where RebuildCommandOf(item) is null && !IsOfEarlierVersion(claim)
            select $"{item.Namespace}/{item.Name}",
     ];
+
+    /// <summary>Returns the claims whose last backup has exceeded their present size, as NAMESPACE/NAME.</summary>
+    public List<string> FindOverfull()
+    {
+        var byClaim = _backups.Cache.All().Select(item => item.As<VolumeBackup>())
+            .ToLookup(backup => (backup.Metadata.Namespace, backup.Spec.Claim));
+        var claims = _claims.Cache.All()
+            .Where(item => IsOverfull(item.As<PersistentVolumeClaim>(), byClaim[(item.Namespace, item.Name)]));
+        return [.. claims.Select(item => $"{item.Namespace}/{item.Name}")];
+    }
+
+    // Without project quotas, nothing enforces a size, and only a backup measures a volume.
+    private static bool IsOverfull(PersistentVolumeClaim claim, IEnumerable<VolumeBackup> backups)
+    {
+        var last = backups.Where(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)
+            .Where(backup => backup.Metadata.CreationTimestamp >= claim.Metadata.CreationTimestamp)
+            .MaxBy(backup => backup.Metadata.CreationTimestamp);
+        var size = claim.Spec.Resources.Requests?.GetValueOrDefault("storage");
+        return size is not null && last?.Status.TotalBytes > Quantity.Parse(size).Value;
+    }
 
     /// <summary>Returns the databases whose scripts do not lock their volume, as NAMESPACE/APP/ENGINE.</summary>
     public List<string> FindUnlockedDatabases()

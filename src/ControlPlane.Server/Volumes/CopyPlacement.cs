@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Controllers.Scheduling;
@@ -20,6 +21,12 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
 
     private readonly IResourceClient _client = operation.Client;
     private readonly CancellationToken _stop = operation.Stop;
+
+    /// <summary>The size of the data, or 0 if that is unknown.</summary>
+    public long SizeBytes { get; init; }
+
+    /// <summary>Returns a node's free space for volumes, or null if that is unknown.</summary>
+    public Func<string, Task<long?>> ReadFreeBytes { get; init; } = _ => Task.FromResult<long?>(null);
 
     /// <param name="preferred">The node that has the claim's data.</param>
     public async Task<Node> ChooseAsync(string? wanted, string? excluded = null, string? preferred = null)
@@ -41,6 +48,8 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
                 : "no other node is ready, untainted and fits the pods; name one with --node");
         }
 
+        // Beside another claim, no other node would do. A named one may compress its files.
+        if (wanted is null or "" && siblings.Count == 0) candidates = await WithRoomAsync(candidates);
         if (followers.Count == 0) return candidates[0];
         var uids = pods.Select(pod => pod.Metadata.Uid).ToHashSet();
         var trial = await PlacementTrial.ReadAsync(
@@ -72,6 +81,16 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
         var siblings = await SiblingsAsync(await operation.Objects.PodsOfAsync(operation.Namespace, claim));
         return string.Join(", ", siblings.Where(pair => pair.Value != node).Select(pair => pair.Key)) is [_, ..] names
             ? $"its pods stay pending until their other claims are on node {node}; move or restore: {names}" : null;
+    }
+
+    private async Task<List<Node>> WithRoomAsync(List<Node> nodes)
+    {
+        if (SizeBytes == 0) return nodes;
+        var freeBytes = await Task.WhenAll(nodes.Select(node => ReadFreeBytes(node.Metadata.Name)));
+        var roomy = nodes.Where((_, index) => !(freeBytes[index] < SizeBytes)).ToList();
+        return roomy.Count > 0 ? roomy : throw new VolumeCopyException(
+            $"the data has {ByteSize.Format(SizeBytes)}, and no node has more than "
+            + $"{ByteSize.Format(freeBytes.Max() ?? 0)} free; free disk space, or name a node with --node");
     }
 
     // The pods that must run beside the copy, with only the claims that can never move along.

@@ -25,6 +25,8 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
     public Task ProbeAsync(PersistentVolume volume) =>
         RunAsync(volume, TransferSocket.Probe, channel => channel.ReceiveResultAsync(Stream.Null, _ => { }, Stop));
 
+    public Task<long?> ReadFreeBytesAsync(string node) => api.ReadVolumesFreeBytesAsync(node, Stop);
+
     public Task<string> DigestAsync(PersistentVolume volume) =>
         RunAsync(volume, TransferSocket.Digest, channel => channel.ReceiveResultAsync(Stream.Null, Verifying, Stop));
 

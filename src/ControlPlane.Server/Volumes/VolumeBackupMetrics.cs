@@ -17,6 +17,8 @@ internal sealed class VolumeBackupMetrics
             () => Claims is null ? null : 1);
         page.Add("controlplane_volume_node_deleted", "1 if a claim's data is on a node that was deleted.", "claim",
             () => Stranded.Select(name => (name, 1.0)));
+        page.Add("controlplane_volume_above_size", "1 if a claim's last backup has exceeded its size.", "claim",
+            () => Overfull.Select(name => (name, 1.0)));
         page.Add("controlplane_database_outdated", "1 if an app's database does not lock its volume.", "database",
             () => UnlockedDatabases.Select(name => (name, 1.0)));
         page.Add("controlplane_database_archive_failing", "1 if a database's new commits are not recoverable.", "claim",
@@ -28,6 +30,9 @@ internal sealed class VolumeBackupMetrics
 
     /// <inheritdoc cref="ClaimMonitor.FindStranded"/>
     public IReadOnlyList<string> Stranded { get; set; } = [];
+
+    /// <inheritdoc cref="ClaimMonitor.FindOverfull"/>
+    public IReadOnlyList<string> Overfull { get; set; } = [];
 
     /// <inheritdoc cref="ClaimMonitor.FindUnlockedDatabases"/>
     public IReadOnlyList<string> UnlockedDatabases { get; set; } = [];

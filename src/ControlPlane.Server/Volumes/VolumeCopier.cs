@@ -239,7 +239,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
                 + $"{claim.Metadata.Name} only {size}; {(source is null ? "raise --size" : "expand the claim")}");
         }
 
-        var copy = await BeginAsync(claim, source, node);
+        var copy = await BeginAsync(claim, source, node, sizeBytes: backup.TotalBytes ?? 0);
         using var storage = settings.StorageOf(backup.File!);
         var (content, sizeBytes) = await storage.ReadAsync(Path.GetFileName(backup.File!), _stop);
         var totalBytes = backup.TotalBytes ?? sizeBytes;
@@ -300,10 +300,14 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return result;
     }
 
-    private async Task<PersistentVolume> BeginAsync(
-        PersistentVolumeClaim claim, PersistentVolume? source, string? wanted, string? excluded = null)
+    private async Task<PersistentVolume> BeginAsync(PersistentVolumeClaim claim, PersistentVolume? source,
+        string? wanted, string? excluded = null, long sizeBytes = 0)
     {
-        var placement = new CopyPlacement(operation, claim.Metadata.Name);
+        var placement = new CopyPlacement(operation, claim.Metadata.Name)
+        {
+            SizeBytes = sizeBytes,
+            ReadFreeBytes = agents.ReadFreeBytesAsync,
+        };
         var copy = await _switch.BeginAsync(
             operation.Item.Uid, claim, source, () => placement.ChooseAsync(wanted, excluded, source?.LocalNode));
         _warnings.Add(await placement.CheckAsync(copy.LocalNode!));

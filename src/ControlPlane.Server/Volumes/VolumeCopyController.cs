@@ -77,6 +77,7 @@ internal sealed class VolumeCopyController : IController
                 var states = _backups.IsHeld() ? []
                     : await _claims.CheckAsync(tasks, await UpdateDirectoriesAsync(tasks.Stopping));
                 _metrics.Stranded = _claims.FindStranded();
+                _metrics.Overfull = _claims.FindOverfull();
                 _metrics.UnlockedDatabases = _claims.FindUnlockedDatabases();
                 _metrics.Claims = states;
             });

@@ -191,6 +191,24 @@ public sealed class VolumeOperationTests : IDisposable
     }
 
     [Fact]
+    public async Task A_restore_skips_nodes_without_room_unless_one_is_named()
+    {
+        foreach (var name in "abc") CreateNode($"{name}");
+        var freeBytes = new Dictionary<string, long?> { ["a"] = 1 << 20, ["b"] = 2 << 20, ["c"] = 9 << 20 };
+        var placement = new CopyPlacement(NewOperation(), "data")
+        {
+            SizeBytes = 5 << 20,
+            ReadFreeBytes = node => Task.FromResult(freeBytes[node]),
+        };
+
+        Assert.Equal("c", (await placement.ChooseAsync(null, preferred: "a")).Metadata.Name);
+        Assert.Equal("a", (await placement.ChooseAsync("a")).Metadata.Name);
+        await FailsAsync(placement.ChooseAsync(null, excluded: "c"), "free disk space, or name a node");
+        freeBytes["b"] = null;
+        Assert.Equal("b", (await placement.ChooseAsync(null, excluded: "c")).Metadata.Name);
+    }
+
+    [Fact]
     public async Task A_copy_goes_where_the_pod_can_follow()
     {
         foreach (var name in "abc") CreateNode($"{name}");

@@ -105,6 +105,7 @@ public sealed class SurveyRulesTests
     [InlineData(Expiry + "{certificate=\"server\"} 0", "certificate:server/s", "Outage")]
     [InlineData("controlplane_peer_reachable{address=\"10.244.2.0\"} 0", "pod-network:node/n1", "Outage")]
     [InlineData("controlplane_volume_backup_stale{claim=\"a/b\"} 1", "claim-backup:a/b", "Error")]
+    [InlineData("controlplane_volume_above_size{claim=\"a/b\"} 1", "claim-size:a/b", "Warning")]
     public void A_bad_value_is_posted_and_is_resolved_only_by_a_good_one(string sample, string id, string severity)
     {
         var problem = Assert.Single(SurveyRules.ReportOf(With(sample)).Problems);
