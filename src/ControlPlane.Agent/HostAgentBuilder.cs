@@ -169,13 +169,14 @@ internal sealed class HostAgentBuilder(
         });
         runner.OnCommitted += recorder.Observe;
         components.Add(new ProxyHistoryCopier(history, runner, _data, tasks));
+        var evictions =
+            new EvictionManager(runner, meter, retention, _data, options.FreeMinBytes, _client, tasks, _time, _logger);
 
         // After the recorder, which loads the history that the first forecast reads.
         var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, _data, host.Info.Capacity(),
-            options.UsageInterval, options.FreeMinBytes.Memory, tasks, _time, _logger));
+            options.UsageInterval, options.FreeMinBytes.Memory, () => evictions.Settings, tasks, _time, _logger));
         components.Add(new RevocableReporter(_client, name, reclaim.ReadOffer, tasks, _time, _logger));
-        components.Add(
-            new EvictionManager(runner, meter, retention, _data, options.FreeMinBytes, _client, tasks, _time, _logger));
+        components.Add(evictions);
         components.Add(new StorageLimitMonitor(runner, runtime, _data, _time, tasks) { Results = Results });
         components.Add(new UnattachedTasks(runner, _time, tasks));
         components.Add(

@@ -1,3 +1,5 @@
+using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Reclaim;
@@ -9,6 +11,12 @@ internal sealed record Borrower(Pod Pod, DateTimeOffset StartedAt, long UsedByte
     public long RequestedMilli => PodTotals.Requests(Pod.Spec).GetValueOrDefault("cpu").MilliValue;
 
     public bool ExceedsRequest => UsedBytes > PodTotals.Requests(Pod.Spec).GetValueOrDefault("memory").Value;
+
+    /// <summary>The most memory that all borrowers together could have had since it started. 0 if unknown.</summary>
+    public long LendableBytesMax { get; init; }
+
+    /// <summary>Whether it would have run out of memory even if no other pod had grown. Allows 10% for noise.</summary>
+    public bool HasFilledNode => ExceedsRequest && LendableBytesMax > 0 && UsedBytes >= LendableBytesMax / 10 * 9;
 }
 
 /// <summary>Selects the borrowers to evict. Among equals, the youngest has the least work to lose. Pure.</summary>
@@ -26,6 +34,11 @@ internal static class BorrowerVictims
     public static List<Borrower> ForCpu(List<Borrower> borrowers, long freeMilli) =>
         Select(ByImportance(borrowers), one => one.RequestedMilli,
             borrowers.Sum(one => one.RequestedMilli) - (2 * freeMilli));
+
+    /// <summary>A borrower that has filled its node would do so on every attempt, so its Job must count that.</summary>
+    public static PodInput.Stop EvictionOf(Borrower victim, string cause, ClusterSettings? settings) =>
+        victim.HasFilledNode && settings?.IsEnabled(ClusterFeature.EvictionOrder) == true
+            ? PodInput.Stop.Overuse(victim.UsedBytes) : PodInput.Stop.Revocation(cause);
 
     private static IEnumerable<Borrower> ByImportance(List<Borrower> borrowers) =>
         borrowers.OrderBy(one => one.Pod.Spec.Priority ?? 0).ThenByDescending(one => one.StartedAt);

@@ -4,6 +4,7 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Usage;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
@@ -20,14 +21,16 @@ namespace ControlPlane.Agent.Reclaim;
 /// <param name="interval">The sampling interval of the history.</param>
 /// <param name="freeMinBytes">The available memory below which regular pods are evicted.</param>
 internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, UsageHistoryStore history, string data,
-    IReadOnlyDictionary<string, Quantity> allocatable, TimeSpan interval, long freeMinBytes, TaskSupervisor tasks,
-    TimeProvider time, ILogger logger) : IAgentComponent
+    IReadOnlyDictionary<string, Quantity> allocatable, TimeSpan interval, long freeMinBytes,
+    Func<ClusterSettings?> settings, TaskSupervisor tasks, TimeProvider time, ILogger logger) : IAgentComponent
 {
     private static readonly TimeSpan PressureInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
 
     private readonly long _totalBytes = HostMemory.TotalBytes();
     private readonly HashSet<string> _evicted = [];
+    private Dictionary<string, long> _lendableBytesMax = [];
+    private long? _lendableBytes;
     private volatile RevocableCapacity? _offer;
     private TaskCompletionSource _eviction = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _round;
@@ -108,8 +111,13 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
         var borrowedBytes = borrowers.Sum(one => one.UsedBytes);
         var totalBytes = allocatable["memory"].Value;
 
+        // Processes outside pods use memory too.
+        var usableBytes = SpareBytes(HostMemory.AvailableBytes()) + borrowedBytes;
+
         // After a long downtime every pod counts as new for one period. That stops the offer, but evicts nothing.
-        if (_round > 2 * NodeForecast.SamplesPerPeriod)
+        var isForecastValid = _round > 2 * NodeForecast.SamplesPerPeriod;
+        _lendableBytes = isForecastValid ? Math.Min(usableBytes, totalBytes - memory.Peak) : usableBytes;
+        if (isForecastValid)
         {
             Evict(BorrowerVictims.ForMemory(borrowers, borrowedBytes + memory.Peak - totalBytes),
                 $"regular pods are expected to need {memory.Peak >> 20} of the node's {totalBytes >> 20} MiB");
@@ -122,8 +130,7 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
             Evict(starved, $"regular pods keep using {cpu.Current}m of the node's {allocatable["cpu"]} CPUs");
         }
 
-        // Processes outside pods use memory too. The scheduler adds the unrequested memory to the offer.
-        var usableBytes = SpareBytes(HostMemory.AvailableBytes()) + borrowedBytes;
+        // The scheduler adds the unrequested memory to the offer.
         _offer = _round < _withheldUntilRound || usableBytes <= 0 ? null
             : new(cpu.Idle, Math.Clamp(usableBytes - (totalBytes - memory.Requested), 0, memory.Idle) >> 20 << 20, now);
     }
@@ -142,8 +149,17 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
     {
         var actors = Live.Where(actor => Reclaiming.IsRevocable(actor.Pod)).ToList();
         _evicted.IntersectWith(actors.Select(actor => actor.Uid));
+        if (_lendableBytes is { } lendable)
+        {
+            _lendableBytesMax = actors.ToDictionary(
+                actor => actor.Uid, actor => Math.Max(lendable, _lendableBytesMax.GetValueOrDefault(actor.Uid)));
+        }
+
         return actors.ConvertAll(actor => new Borrower(actor.Pod, actor.State!.AcceptedAt, UsedBytes(actor),
-            actor.State.IsEvicted || _evicted.Contains(actor.Uid)));
+            actor.State.IsEvicted || _evicted.Contains(actor.Uid))
+        {
+            LendableBytesMax = _lendableBytesMax.GetValueOrDefault(actor.Uid),
+        });
     }
 
     // An earlier run can have left memory that is not measured, such as System V segments. So its pod can be a victim.
@@ -164,12 +180,12 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
 
     private void Evict(List<Borrower> victims, string cause)
     {
-        foreach (var actor in victims.Select(victim => runner.Find(victim.Pod.Metadata.Uid)).OfType<PodActor>())
+        foreach (var victim in victims)
         {
-            if (!_evicted.Add(actor.Uid)) continue;
+            if (runner.Find(victim.Pod.Metadata.Uid) is not { } actor || !_evicted.Add(actor.Uid)) continue;
             Withdraw();
             logger.LogWarning("evicting {Pod} from revocable capacity: {Cause}", actor.Description, cause);
-            var eviction = PodInput.Stop.Revocation(cause);
+            var eviction = BorrowerVictims.EvictionOf(victim, cause, settings());
             runner.Evict(actor, eviction.Cause, eviction.EvictionMessage);
 
             // Do not wait for a pod worker, all of which may be busy.

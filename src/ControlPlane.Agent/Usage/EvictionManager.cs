@@ -42,6 +42,9 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRe
 
     private volatile ClusterSettings? _settings;
 
+    /// <summary>Null until they have been read. Thread-safe.</summary>
+    public ClusterSettings? Settings => _settings;
+
     // The previous victim has not released its resources yet.
     private bool IsEvicting => runner.Actors.Any(actor => actor.State is { IsEvicted: true, IsOver: false });
 

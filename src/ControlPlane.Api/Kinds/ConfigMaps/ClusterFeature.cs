@@ -150,7 +150,8 @@ public sealed record ClusterFeature(string Name, string Description)
 
     internal static ClusterFeature EvictionOrder { get; } = Add(ProductRelease.V07, "eviction-order",
         "On a host that is low on memory or disk, evict builds and tasks first, and pods with a claim last",
-        check: "A task that uses more than it requests is then evicted before a service that does");
+        check: "A task that uses more than it requests is then evicted before a service that does, and a "
+            + "borrower that fills its node counts as a failure of its Job");
 
     internal static ClusterFeature LostTasks { get; } = Add(ProductRelease.V07, "lost-tasks",
         "Start a task of `job run` again elsewhere once its node has been unreachable for five minutes",

@@ -177,6 +177,26 @@ public sealed class ReclaimRuleTests
     }
 
     [Theory]
+    [InlineData(9500, 10_000, true, true)]
+    [InlineData(9500, 10_000, false, false)]
+    [InlineData(6000, 10_000, true, false)]
+    [InlineData(1000, 1000, true, false)]
+    [InlineData(9500, 0, true, false)]
+    public void An_eviction_counts_only_if_the_borrower_has_filled_its_node(
+        long usedBytes, long lendableBytes, bool isEnabled, bool counts)
+    {
+        var victim = new Borrower(PodOf("a", Revocable), default, usedBytes, IsEvicted: false)
+        {
+            LendableBytesMax = lendableBytes,
+        };
+        var switches = new Dictionary<string, string> { ["eviction-order"] = isEnabled ? "true" : "false" };
+
+        var eviction = BorrowerVictims.EvictionOf(victim, "low memory", new ClusterSettings(switches));
+
+        Assert.Equal(counts, eviction.EvictionMessage!.EndsWith("raise its memory request.", StringComparison.Ordinal));
+    }
+
+    [Theory]
     [InlineData(Revocable, "True", "Ignore")]
     [InlineData(Revocable, "False", "Count")]
     [InlineData("", "True", "Count")]
