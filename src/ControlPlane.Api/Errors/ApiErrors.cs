@@ -145,6 +145,13 @@ public static class ApiErrors
             + " is ready",
             NoDetails));
 
+    /// <summary>429: a drain waits for the end of a pod.</summary>
+    internal static ApiException UnfinishedRun(string? @namespace, string pod) =>
+        new(new ApiStatus(429, "TooManyRequests",
+            $"pod {pod} is a run that would not be repeated; wait for its end, or abort it: "
+            + $"kubectl delete pod -n {@namespace} {pod}",
+            NoDetails));
+
     /// <summary>
     /// 500: the pod to evict matches more than one disruption budget. As in Kubernetes, the reason is empty.
     /// </summary>

@@ -33,6 +33,10 @@ internal sealed class DrainWarnings(PipelineContext context, StoreView view)
         if (!hasOther) yield return $"{outage}, because no schedulable one matches its nodeSelector; label one";
     }
 
+    /// <summary>Returns whether a drain must wait for the pod to end. A lost node would not report that.</summary>
+    public bool MustAwait(Pod pod) => FinishBeforeDrain.IsSet(pod)
+        && Find<Node>(null, pod.Spec.NodeName) is { Spec.Unschedulable: true, IsReady: true };
+
     private T? Find<T>(string? @namespace, string? name) where T : class, IResource<T> =>
         name is [_, ..] && context.Find(view, new ResourceKey(T.Resource, @namespace, name)) is { } record
             ? StoredObjects.ToObject(T.Resource, record).As<T>() : null;

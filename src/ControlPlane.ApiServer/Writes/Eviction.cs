@@ -74,7 +74,9 @@ internal sealed class Eviction(AdmissionChain admission, ResourceKey key, Delete
         var phase = pod.Object("status").Text("phase");
         if (phase is PodPhase.Succeeded or PodPhase.Failed or PodPhase.Pending or "") return true;
         var evicted = StoredObjects.ToObject(Pod.Resource, record).As<Pod>();
-        Warnings.AddRange(new DrainWarnings(Context, view).Of(evicted));
+        var drain = new DrainWarnings(Context, view);
+        if (drain.MustAwait(evicted)) throw ApiErrors.UnfinishedRun(Key.Namespace, Key.Name);
+        Warnings.AddRange(drain.Of(evicted));
         if (NeedsReplacementFirst(view, evicted))
         {
             IsPostponed = true;

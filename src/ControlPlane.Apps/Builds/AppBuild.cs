@@ -132,6 +132,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
 
         // Otherwise it gets its queue's default. The pull of the image and the command each have the timeout.
         spec["activeDeadlineSeconds"] = (long)Math.Min(Math.Ceiling(2 * lifetime.TotalSeconds), int.MaxValue);
+        DefaultDeadline.Mark(pod);
 
         // A build runs the install scripts of third parties. It gets no token, and only the config that it lists.
         spec["automountServiceAccountToken"] = false;

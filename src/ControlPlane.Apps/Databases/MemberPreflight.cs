@@ -156,6 +156,7 @@ internal sealed class MemberPreflight(ReleaseContext context, DatabaseObjects da
         pod.Metadata()["generateName"] = $"{database.App}-{Process}-";
         pod.Metadata().ObjectOrNew("labels")[AppLabels.Process] = Process;
         pod.Metadata().Restore("annotations", set.Object("spec", "template", "metadata")!);
+        DefaultDeadline.Mark(pod);
         pod["spec"] = spec;
         return pod;
     }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
@@ -54,13 +55,15 @@ internal static class AppRun
         var job = store.NewObject("batch/v1", "Job", "");
         job.Metadata().Remove("name");
         job.Metadata()["generateName"] = $"{version.NameOf(process)}-";
+        var template = version.OneOffTemplate(process, command);
+        DefaultDeadline.Mark(template);
         job["spec"] = new JsonObject
         {
             // A data fix that failed halfway needs a person, not a retry.
             ["backoffLimit"] = 0,
             ["activeDeadlineSeconds"] = (long)Lifetime.TotalSeconds,
             ["ttlSecondsAfterFinished"] = (long)JobRetention.TotalSeconds,
-            ["template"] = version.OneOffTemplate(process, command),
+            ["template"] = template,
         };
         return (await store.CreateAsync(Job.Resource, job, stop)).Name;
     }

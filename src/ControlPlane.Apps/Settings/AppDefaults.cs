@@ -78,6 +78,9 @@ internal sealed record AppDefaults
     /// <summary>Whether a schedule with a fixed local time runs once on the days on which the clocks change.</summary>
     public bool RunsSchedulesOnce { get; init; }
 
+    /// <summary>Whether a drain waits for a scheduled run that has no retries.</summary>
+    public bool DrainWaitsForRuns { get; init; }
+
     /// <summary>Whether the processes decide between a recipe and a Dockerfile, instead of the language.</summary>
     public bool ChoosesBuildByProcesses { get; init; }
 }

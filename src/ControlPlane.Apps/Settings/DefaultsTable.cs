@@ -73,6 +73,7 @@ internal static class DefaultsTable
             RestartsHungWeb = true,
             HasMigrationLimit = true,
             RunsSchedulesOnce = true,
+            DrainWaitsForRuns = true,
             ChoosesBuildByProcesses = true,
         },
         [
@@ -82,6 +83,7 @@ internal static class DefaultsTable
             "A `web` process that sends no HTTP response for a few minutes is restarted, unless `health` is false",
             "A migration may run for an hour from its start, even if `--timeout` is shorter",
             "A schedule with a fixed local time runs exactly once on a day on which the clocks change",
+            "A drain waits for the end of a scheduled run, unless its schedule has `retries`",
             "In any language, a new app's Dockerfile is built only if the recipe cannot start its processes",
         ]),
     ];

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Settings;
 
 namespace ControlPlane.Apps.Versions;
@@ -48,6 +49,11 @@ internal static class AppSchedules
         // With the process label, `app logs` shows the runs.
         var pod = app.OneOffTemplate(name, settings.Command);
         pod.Metadata().ObjectOrNew("labels")[AppLabels.Process] = name;
+        if (app.Defaults.DrainWaitsForRuns && settings.Retries is null or 0)
+        {
+            pod.Metadata().ObjectOrNew("annotations")[FinishBeforeDrain.Annotation] = "true";
+        }
+
         var jobTemplate = spec.ObjectOrNew("jobTemplate");
         jobTemplate.ObjectOrNew("spec")["template"] = pod;
         foreach (var labeled in (JsonObject[])[job, jobTemplate, pod])

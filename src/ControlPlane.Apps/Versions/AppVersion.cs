@@ -162,6 +162,11 @@ internal sealed partial record AppVersion(
         // A pod's deadline counts from its start, and a Job's from its creation.
         var runSeconds = MigrationSecondsFor(timeout);
         if (runSeconds is not null) template["spec"]!["activeDeadlineSeconds"] = runSeconds;
+        if (runSeconds is not null && Settings.Of(Procfile.Release).TimeoutSeconds is null)
+        {
+            DefaultDeadline.Mark(template);
+        }
+
         return NewObject("batch/v1", "Job", NameOf(Procfile.Release), Procfile.Release, new()
         {
             // A failed migration needs a person, not a retry.

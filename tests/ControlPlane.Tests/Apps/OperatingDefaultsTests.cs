@@ -5,13 +5,16 @@ using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Apps.Builds;
 using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
 namespace ControlPlane.Tests.Apps;
 
@@ -45,6 +48,35 @@ public sealed class OperatingDefaultsTests
         var job = App($"processes: {{release: {release}}}").WithDefaults(DefaultsTable.Find(row)!).ReleaseJob(Timeout);
         Assert.Equal(ofPod, job.Number("spec", "template", "spec", "activeDeadlineSeconds"));
         Assert.Equal(ofJob, job.Number("spec", "activeDeadlineSeconds"));
+    }
+
+    [Theory]
+    [InlineData("{}", 0)]
+    [InlineData("{timeout: 2h}", 1)]
+    public async Task A_queues_maximum_draws_a_warning_only_for_a_limit_that_the_user_has_set(string release, int count)
+    {
+        using var cluster = new SteppedCluster();
+        cluster.Enable("version-level-6");
+        cluster.Enable("version-level-7");
+        cluster.Api.Create(Queue.Resource, Yaml("{metadata: {name: default}, spec: {runTime: {max: 5m}}}"));
+        var app = App($"processes: {{release: {release}}}").WithDefaults(DefaultsTable.Newest);
+        app = app with { Namespace = "default" };
+        var build = AppBuild.PodOf(app, null, Timeout);
+
+        Assert.Equal(count, (await cluster.Api.WarningsOfAsync(Job.Resource, app.ReleaseJob(Timeout))).Count);
+        Assert.Empty(await cluster.Api.WarningsOfAsync(Pod.Resource, build));
+    }
+
+    [Theory]
+    [InlineData("", "0.7", true)]
+    [InlineData(", retries: 1", "0.7", false)]
+    [InlineData("", "0.6", false)]
+    public void A_drain_waits_for_a_scheduled_run_that_is_not_retried(string fields, string row, bool waits)
+    {
+        var app = App($"schedules: {{nightly: {{command: x, schedule: '@daily'{fields}}}}}")
+            .WithDefaults(DefaultsTable.Find(row)!);
+        var job = AppSchedules.CronJobOf(app, app.Settings.Schedules[0], null);
+        Assert.Equal(waits, FinishBeforeDrain.IsSet(PodOf(job.Object("spec", "jobTemplate", "spec", "template")!)));
     }
 
     [Fact]

@@ -27,7 +27,7 @@ internal sealed class RunTimeAdmission(StoredValueValidator values) : AdmissionP
         var limits = LimitsOf(request);
         if (limits == default) return;
 
-        WarnOfCuts(request, "spec", spec, limits);
+        WarnOfCuts(request, "spec", spec, limits, DefaultDeadline.IsMarked(request.Object!));
         spec[Deadline] = limits.DeadlineFor(spec.Number(Deadline) ?? JobDeadlineOf(request));
         if (limits.MaxSeconds is not null && spec.Number(Grace) > RunTimeLimits.GraceSecondsMax)
         {
@@ -42,18 +42,20 @@ internal sealed class RunTimeAdmission(StoredValueValidator values) : AdmissionP
         {
             if (pod.Object("spec") is not { } spec || !RunsToCompletion(spec)) continue;
             var limits = LimitsOf(request);
-            WarnOfCuts(request, $"{path}.spec", spec, limits);
+            var isDefault = DefaultDeadline.IsMarked(pod);
+            WarnOfCuts(request, $"{path}.spec", spec, limits, isDefault);
             if (request.Resource != Job.Resource || spec.Has(Deadline)) continue;
-            WarnOfCuts(request, "spec", request.Object.Object("spec")!, limits);
+            WarnOfCuts(request, "spec", request.Object.Object("spec")!, limits, isDefault);
         }
     }
 
     private static bool RunsToCompletion(JsonObject spec) => spec.Text("restartPolicy") is "Never" or "OnFailure";
 
-    private static void WarnOfCuts(AdmissionRequest request, string path, JsonObject spec, RunTimeLimits limits)
+    private static void WarnOfCuts(
+        AdmissionRequest request, string path, JsonObject spec, RunTimeLimits limits, bool isDefaultDeadline)
     {
         if (limits.MaxSeconds is not { } maxSeconds) return;
-        Warn(Deadline, maxSeconds);
+        if (!isDefaultDeadline) Warn(Deadline, maxSeconds);
         Warn(Grace, RunTimeLimits.GraceSecondsMax);
 
         void Warn(string field, long max)

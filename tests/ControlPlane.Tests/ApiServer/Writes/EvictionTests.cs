@@ -67,6 +67,30 @@ public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFi
         Assert.Equal(expected, (await EvictAsync(space, "a")).Code);
     }
 
+    [Theory]
+    [InlineData("Never", true, "True", 429)]
+    [InlineData("Never", false, "True", 201)]
+    [InlineData("Never", true, "Unknown", 201)]
+    [InlineData("Always", true, "True", 201)]
+    public async Task Only_the_drain_of_a_ready_node_waits_for_a_run(
+        string policy, bool isCordoned, string ready, int expected)
+    {
+        const string Merge = "application/merge-patch+json";
+        var space = await server.NewNamespaceAsync();
+        await OkAsync("POST", "/api/v1/nodes", $$"""
+            {"metadata": {"name": "{{space}}"}, "spec": {"unschedulable": {{(isCordoned ? "true" : "false")}} } }
+            """);
+        await OkAsync("PATCH", $"/api/v1/nodes/{space}/status",
+            $$"""{"status": {"conditions": [{"type": "Ready", "status": "{{ready}}"}]} }""", Merge);
+        await OkAsync("POST", $"/api/v1/namespaces/{space}/pods", $$"""
+            {"metadata": {"name": "a", "annotations": {"controlplane.dev/finish-before-drain": "true"} },
+             "spec": {"nodeName": "{{space}}", "restartPolicy": "{{policy}}",
+               "containers": [{"name": "c", "image": "i"}]} }
+            """);
+        await OkAsync("PATCH", PodPath(space, "a") + "/status", """{"status": {"phase": "Running"}}""", Merge);
+        Assert.Equal(expected, (await EvictAsync(space, "a")).Code);
+    }
+
     [Fact]
     public async Task A_budget_that_was_changed_and_not_counted_again_allows_nothing()
     {
