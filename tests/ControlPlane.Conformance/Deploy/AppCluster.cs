@@ -32,6 +32,8 @@ internal sealed class AppCluster(ITestOutputHelper output) : IAsyncDisposable
         Environment["CLI"] = BinaryProcess.BinaryPath;
     }
 
+    public void CutPower(string machine) => _pool.CutPower(machine);
+
     public ValueTask DisposeAsync() => _pool.DisposeAsync();
 
     public void Write(string file, string content)

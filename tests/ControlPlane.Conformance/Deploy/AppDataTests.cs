@@ -79,6 +79,12 @@ public sealed class AppDataTests(ITestOutputHelper output) : IAsyncDisposable
 
         await DestroyAndRestoreAsync();
         await UntilPageAsync("/", "ann:True bob:True");
+
+        await _cluster.ShellAsync("$CLI volume backup shop.volume-data --name last");
+        _cluster.CutPower("machine-2");
+        await _cluster.ShellAsync("kubectl uncordon machine-1; kubectl delete node machine-2; "
+            + "$CLI volume restore shop.volume-data --replace --backup last");
+        await UntilPageAsync("/", "ann:True bob:True");
     }
 
     private async Task DestroyAndRestoreAsync(params string[] flags)

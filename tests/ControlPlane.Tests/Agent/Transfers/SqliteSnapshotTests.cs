@@ -57,6 +57,14 @@ public sealed class SqliteSnapshotTests : IDisposable
     public Task A_backup_under_writes_has_every_earlier_commit(string mode, bool reconnects) =>
         BackUpUnderWritesAsync(mode, reconnects, sizeMiB: 20, count: 4);
 
+    [Theory(Explicit = true)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "backups")]
+    [InlineData("delete")]
+    [InlineData("wal")]
+    public Task Twenty_backups_of_200_MiB_are_intact_and_fail_no_write(string mode) =>
+        BackUpUnderWritesAsync(mode, reconnects: false, sizeMiB: 200, count: 20);
+
     [Theory]
     [InlineData("delete", "app.db-journal")]
     [InlineData("wal", "app.db-wal")]
