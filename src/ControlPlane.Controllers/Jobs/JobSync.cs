@@ -169,6 +169,7 @@ internal sealed class JobSync
             active.OrderBy(pod => pod, PodDeletionOrder.Instance).Take(Math.Max(0, active.Count - wanted)));
         RemoveReleased(surplus);
         if (surplus.Count == 0) _steering.Redirect();
+        if (surplus.Count == 0 && _counts.Completed.Contains(0)) _steering.StopAwaitingFirstTask();
 
         var missing = wanted - active.Count - (_replacesOnlyFailed ? _counts.Terminating.Count : 0);
         if (missing <= 0 || !_world.MayCreate || _steering.AwaitsInput()) return;

@@ -64,6 +64,18 @@ internal sealed class TaskSteering(Plan plan, Job job, IReadOnlyList<Pod> pods, 
             pod.Status.Reason == JobMarkers.RedirectedReason || AvoidedNodes.HasExpired(pod, world.Now);
     }
 
+    /// <summary>Lets a gang's tasks start without the first one's name, which is gone after its end.</summary>
+    public void StopAwaitingFirstTask()
+    {
+        foreach (var pod in pods.Where(pod => pod.IsAlive && pod.Status.Phase != PodPhase.Running))
+        {
+            if (pod.Metadata.Annotations?.ContainsKey(JobMarkers.AwaitHost) != true) continue;
+            var patch = new JsonObject();
+            patch.Metadata()["annotations"] = new JsonObject { [JobMarkers.AwaitHost] = null };
+            plan.Independently($"await-host/{pod.Metadata.Name}", () => plan.Patch(pod, patch));
+        }
+    }
+
     /// <param name="predecessor">The last pod of its index, or null.</param>
     public JsonObject Complete(JsonObject pod, Pod? predecessor)
     {
