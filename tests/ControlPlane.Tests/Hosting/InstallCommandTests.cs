@@ -30,6 +30,10 @@ public sealed class InstallCommandTests
         Assert.True(int.Parse(settings["TimeoutStopSec"].Single()) > new ShutdownLimits().Total.TotalSeconds + 70);
     }
 
+    [Fact]
+    public void A_server_starts_after_the_mount_of_its_backups() =>
+        Assert.Matches("(?m)^After=.* remote-fs.target", InstallCommand.Unit("server", "/bin/controlplane", "/", []));
+
     [Theory]
     [InlineData("install --print server -- --name s1 --data data", 0, "server --name s1 --data data\n")]
     [InlineData("install --print agent", 0, " agent\n")]

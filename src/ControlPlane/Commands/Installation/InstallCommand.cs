@@ -84,8 +84,9 @@ internal static class InstallCommand
         var killMode = what == "agent" ? "KillMode=process\nDelegate=yes\n" : "";
 
         // Units stop in reverse order, so these still run while the agent stops its pods for a shutdown (ADR 190).
+        // A server takes a missed backup at once, so it too waits for remote mounts.
         var after = what == "agent"
-            ? " nss-lookup.target remote-fs.target containerd.service controlplane-server.service" : "";
+            ? "nss-lookup.target remote-fs.target containerd.service controlplane-server.service" : "remote-fs.target";
         var stopSeconds = what == "agent" ? AgentStopSeconds : ServerStopSeconds;
 
         // In the root slice, the unit's CPU weight and memory protection count against the cgroup of the pods.
@@ -93,7 +94,7 @@ internal static class InstallCommand
             [Unit]
             Description=ControlPlane {what}
             Documentation=man:systemd.service(5)
-            After=network-online.target{after}
+            After=network-online.target {after}
             Wants=network-online.target
             StartLimitIntervalSec=0
 
