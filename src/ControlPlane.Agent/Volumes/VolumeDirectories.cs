@@ -33,6 +33,10 @@ internal sealed class VolumeDirectories(string data)
 
     public bool Exists(PersistentVolume volume) => Directory.Exists(PathOf(volume));
 
+    /// <summary>Whether a volume's directory was created on another host. An unmounted disk leaves a record.</summary>
+    public bool IsOnOtherHost(PersistentVolume volume) =>
+        volume.Status.Reason == PersistentVolume.DirectoryCreated && !Exists(volume) && _records.Of(volume) is null;
+
     /// <summary>Creates <see cref="Root"/> or repairs its mode. The volumes in it are world-writable.</summary>
     public void SecureRoot()
     {

@@ -106,7 +106,11 @@ internal sealed class VolumeManager : IAgentComponent
                     if (!_directories.Exists(volume)) awaitsCreation = true;
                     else await SetReasonAsync(item, PersistentVolume.DirectoryCreated, cancellationToken);
                 }
-                else if (volume.LocalNode is not null) _directories?.ApplyQuota(volume);
+                else if (_directories is not null && volume.LocalNode is not null)
+                {
+                    await ReportHostAsync(volume, _directories.IsOnOtherHost(volume), cancellationToken);
+                    _directories.ApplyQuota(volume);
+                }
             });
         }
 
@@ -155,6 +159,14 @@ internal sealed class VolumeManager : IAgentComponent
     {
         var patch = new JsonObject { ["status"] = new JsonObject { ["reason"] = reason } };
         return _client.MergePatchAsync(volume.Key, patch, cancellationToken, subresource: "status");
+    }
+
+    private async Task ReportHostAsync(PersistentVolume volume, bool isOnOtherHost, CancellationToken cancellationToken)
+    {
+        if (isOnOtherHost == (volume.Status.Message == PersistentVolume.OnOtherHost)) return;
+        var status = new JsonObject { ["message"] = isOnOtherHost ? PersistentVolume.OnOtherHost : null };
+        var patch = new JsonObject { ["status"] = status };
+        await _client.MergePatchAsync(volume.ToKey(), patch, cancellationToken, subresource: "status");
     }
 
     // Never deletes them: a restored cluster has forgotten the volumes that are newer than its backup.

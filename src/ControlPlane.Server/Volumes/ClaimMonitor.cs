@@ -156,7 +156,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
     // A host that was taken for lost has returned with its disk. The pods of a backup look ready for a while.
     private async Task UnmarkIfServedAsync(ResourceObject claim, PersistentVolume volume, CancellationToken stop)
     {
-        if (volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.NodeLost) != true) return;
+        if (volume.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.NodeLost) != "true") return;
         if (_nodes.Cache.Get(null, volume.LocalNode!)?.As<Node>() is not { IsReady: true } node) return;
         var isSettled = context.Time.GetUtcNow() - node.Metadata.CreationTimestamp > TimeSpan.FromMinutes(2);
         if (!isSettled || !PodsOf(claim).Any(pod => pod.As<Pod>().IsReady)) return;

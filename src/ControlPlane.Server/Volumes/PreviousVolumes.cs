@@ -83,16 +83,13 @@ internal sealed class PreviousVolumes(IResourceClient client, CancellationToken 
 
         // A marked volume is kept while there is room, since its host may have returned with its disk. Most likely
         // it is empty, so it never counts as the oldest copy.
-        if (IsMarkedAsLost(volume)) return true;
+        if (volume.IsHostLost) return true;
         var volumes = await client.ListAsync<PersistentVolume>(ListQuery.All, stop);
-        var marked = volumes.FindAll(IsMarkedAsLost);
+        var marked = volumes.FindAll(one => one.IsHostLost);
         var claims = await client.ListAsync<PersistentVolumeClaim>(new(team), stop);
         var withData = claims.Where(one => !marked.Exists(lost => lost.Metadata.Name == one.Spec.VolumeName));
         return !PreviousClaim.IsOldest(previous, claim, withData);
     }
-
-    private static bool IsMarkedAsLost(PersistentVolume volume) =>
-        volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.NodeLost) == true;
 
     private async Task<bool> TryBindAsync(string? team, JsonObject document, PersistentVolume volume)
     {

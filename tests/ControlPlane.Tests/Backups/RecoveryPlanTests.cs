@@ -22,6 +22,9 @@ public sealed class RecoveryPlanTests
     [InlineData("uploads@ready", "uploads", "")]
     [InlineData("uploads@down", "uploads", "")]
     [InlineData("uploads@reused", "uploads", "uploads.at-latest.0")]
+    [InlineData("uploads@reported", "uploads", "uploads.at-latest.0")]
+    [InlineData("uploads@young", "uploads", "has registered anew")]
+    [InlineData("uploads@confirmed", "uploads", "")]
     [InlineData("uploads@fenced", "uploads", "uploads.at-latest.0")]
     [InlineData("uploads@deleted", "uploads:earlier uploads", "uploads.at-latest.1")]
     [InlineData("uploads@deleted", "uploads uploads:later", "may have been empty")]
@@ -40,9 +43,11 @@ public sealed class RecoveryPlanTests
         var server = new DatabaseServer { Metadata = new() { Namespace = "ns", Name = "shop-postgres" } };
         var fence = $"{{key: {Node.OutOfServiceTaint}, effect: NoExecute}}";
         List<Node> nodes = [NodeOf("ready", "True"), NodeOf("down", "Unknown"), NodeOf("fenced", "Unknown", fence)];
-        nodes.Add(NodeOf("reused", "True"));
-        var plan = new RecoveryPlan([.. placed.Select(one => ClaimOf(one[0]))],
-            [.. placed.Select(one => VolumeOf(one[0], one[1]))], nodes, [server], stored).Find();
+        string[] younger = ["reused", "reported", "young", "confirmed"];
+        nodes.AddRange(younger.Select(name => NodeOf(name, "True", year: 2031)));
+        var planner = new RecoveryPlan([.. placed.Select(one => ClaimOf(one[0]))],
+            [.. placed.Select(one => VolumeOf(one[0], one[1]))], nodes, [server], stored);
+        List<LostClaim> plan = [.. planner.Find(), .. planner.FindDoubtful([])];
         if (expected == "")
         {
             Assert.Empty(plan);
@@ -65,8 +70,8 @@ public sealed class RecoveryPlanTests
         };
     }
 
-    private static Node NodeOf(string name, string ready, string taint = "") => TestPipeline.Parse(
-        $"metadata: {{name: {name}}}, spec: {{taints: [{taint}]}}, "
+    private static Node NodeOf(string name, string ready, string taint = "", int year = 2029) => TestPipeline.Parse(
+        $"metadata: {{name: {name}, creationTimestamp: '{year}-01-01T00:00:00Z'}}, spec: {{taints: [{taint}]}}, "
         + $"status: {{conditions: [{{type: Ready, status: '{ready}'}}]}}").Deserialize(Node.TypeInfo)!;
 
     private static PersistentVolumeClaim ClaimOf(string name)
@@ -82,7 +87,11 @@ public sealed class RecoveryPlanTests
     {
         var document = VolumeDocument.OfDirectory(ClaimOf(claim), new StorageClass(), node);
         document["metadata"]!["name"] = claim;
-        if (node == "reused") document.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.NodeLost] = "true";
+        document.Metadata()["creationTimestamp"] = "2030-01-01T00:00:00Z";
+        var annotations = document.Metadata().ObjectOrNew("annotations");
+        if (node == "reused") annotations[LocalVolumeAnnotations.NodeLost] = "true";
+        if (node == "confirmed") annotations[LocalVolumeAnnotations.NodeLost] = "false";
+        if (node == "reported") document.ObjectOrNew("status")["message"] = PersistentVolume.OnOtherHost;
         return document.Deserialize(PersistentVolume.TypeInfo)!;
     }
 }

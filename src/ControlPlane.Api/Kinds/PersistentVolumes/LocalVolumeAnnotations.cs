@@ -29,7 +29,10 @@ public static class LocalVolumeAnnotations
     /// <summary>On a claim: when a restore last gave it the data of another claim, such as its predecessor.</summary>
     internal const string RestoredAt = "controlplane.dev/restored-at";
 
-    /// <summary>On a volume whose node <c>setup --restore</c> has deleted. A new host may take that name.</summary>
+    /// <summary>
+    /// On a volume: "true" if <c>setup --restore</c> has deleted its node, whose name a new host may take. With
+    /// "false", an administrator asserts that a node that has registered anew has the data.
+    /// </summary>
     internal const string NodeLost = "controlplane.dev/node-lost";
 
     /// <summary>On a claim whose backups lack their mount. Its data outlasts its deletion (ADR 245).</summary>

@@ -27,6 +27,9 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     /// <summary>The status reason of a volume whose directory the agent has removed.</summary>
     public const string DirectoryRemoved = "FolderRemoved";
 
+    /// <summary>The status message of a volume whose agent has neither its directory nor a record of it.</summary>
+    internal const string OnOtherHost = "another host has taken the name of its node, and has never had its directory";
+
     /// <summary>The deprecated name of <c>DirectoryFinalizer</c>.</summary>
     [Obsolete("Use DirectoryFinalizer.")]
     public const string FolderFinalizer = DirectoryFinalizer;
@@ -66,6 +69,10 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     /// <summary>The storage class, or "" for none. The legacy annotation takes precedence over the spec.</summary>
     internal string ClassName =>
         Metadata.Annotations?.GetValueOrDefault(StorageClass.LegacyAnnotation) ?? Spec.StorageClassName ?? "";
+
+    /// <summary>Whether its host is lost, even if another one has taken the node's name.</summary>
+    internal bool IsHostLost => Status.Message == OnOtherHost
+        || Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.NodeLost) == "true";
 
     /// <summary>Returns whether <c>claimRef</c> names another claim. Without a UID, only the name counts.</summary>
     public bool IsReservedForOtherThan(ObjectMeta claim) => Spec.ClaimRef is { } owner
@@ -146,6 +153,9 @@ public sealed record VolumeStatus
     public string? Phase { get; init; }
 
     public string? Reason { get; init; }
+
+    [JsonInclude]
+    internal string? Message { get; init; }
 }
 
 [JsonSerializable(typeof(PersistentVolume))]

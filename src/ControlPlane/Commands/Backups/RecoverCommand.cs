@@ -75,20 +75,13 @@ internal sealed class RecoverCommand(Cluster cluster, Terminal terminal, Cancell
         var servers = await Client.ListAsync<DatabaseServer>(ListQuery.All, stop);
         var plan = new RecoveryPlan(claims, volumes, nodes, servers, histories.Items);
         var lost = plan.Find();
+        lost.AddRange(plan.FindDoubtful(await Client.ListAsync<Pod>(ListQuery.All, stop)));
         string[] header = ["NAMESPACE", "CLAIM", "NODE", "RESTORES", "AGE"];
         if (lost.Count > 0) new TablePrinter(terminal.Out).Print([header, .. lost.Select(RowOf)]);
         else terminal.Out.WriteLine("no claim is on a deleted or fenced node");
         foreach (var claim in lost.Where(claim => claim.Advice is not null))
         {
             terminal.Error.WriteLine($"note: claim {claim.Namespace}/{claim.Name}: {claim.Advice}");
-        }
-
-        foreach (var claim in plan.FindDoubtful())
-        {
-            terminal.Error.WriteLine($"warning: claim {claim.Metadata.Namespace}/{claim.Metadata.Name} is not "
-                + "restored, but its node has registered anew. If that is a new host, the data is missing; run "
-                + $"`kubectl annotate pv {claim.Spec.VolumeName} {LocalVolumeAnnotations.NodeLost}=true`, and "
-                + "then this command again");
         }
 
         var used = volumes.Select(volume => volume.LocalNode).ToHashSet();

@@ -3,9 +3,11 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Health.Surveys;
+using ControlPlane.Server.Volumes;
 
 namespace ControlPlane.Commands.Backups;
 
@@ -40,11 +42,7 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
         volumes.ToDictionary(volume => volume.Metadata.Name, volume => volume.LocalNode);
 
     private readonly HashSet<string?> _onReplacedNodes =
-    [
-        .. from volume in volumes
-           where volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.NodeLost) == true
-           select volume.Metadata.Name,
-    ];
+        [.. volumes.Where(volume => volume.IsHostLost).Select(volume => volume.Metadata.Name)];
 
     public List<LostClaim> Find() =>
     [
@@ -56,13 +54,28 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
     ];
 
     /// <summary>
-    /// Returns the claims whose Node is younger than their volume. Only the user knows whether that is a new host,
-    /// which lacks the data, or the old one, which has newer data than any backup.
+    /// Returns the claims whose Node is younger than their volume, and of which neither its agent, a ready pod nor an
+    /// administrator has told whether the data is there. The old host would have newer data than any backup.
     /// </summary>
-    public List<PersistentVolumeClaim> FindDoubtful() => claims.FindAll(claim =>
-        NodeOf(claim) is { } name && !IsLost(claim) && IsInUse(claim) && !DisposableClaims.Includes(claim.Metadata)
-        && volumes.Exists(volume => volume.Metadata.Name == claim.Spec.VolumeName
-            && volume.Metadata.CreationTimestamp < _nodes[name].Metadata.CreationTimestamp));
+    public List<LostClaim> FindDoubtful(List<Pod> pods) =>
+    [
+        .. from claim in claims
+           where !IsLost(claim) && IsInUse(claim) && !DisposableClaims.Includes(claim.Metadata)
+           where volumes.Exists(volume => volume.Metadata.Name == claim.Spec.VolumeName && IsUnconfirmed(volume))
+           let team = claim.Metadata.Namespace!
+           let name = claim.Metadata.Name
+           where !pods.Exists(pod => pod.IsReady && pod.Metadata.Namespace == team && VolumeObjects.Uses(pod, name))
+           select new LostClaim(team, name, NodeOf(claim)!)
+           {
+               Advice = "its node has registered anew. If that is a new host, run `kubectl annotate pv "
+                   + $"{claim.Spec.VolumeName} {LocalVolumeAnnotations.NodeLost}=true`, and try again. If it has the "
+                   + "data, give the value false instead",
+           },
+    ];
+
+    private bool IsUnconfirmed(PersistentVolume volume) => volume.LocalNode is { } node
+        && volume.Metadata.CreationTimestamp < _nodes[node].Metadata.CreationTimestamp
+        && volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.NodeLost) != true;
 
     private string? NodeOf(PersistentVolumeClaim claim) =>
         _nodesByVolume.GetValueOrDefault(claim.Spec.VolumeName ?? "");

@@ -53,6 +53,22 @@ public sealed class LostVolumeTests
     }
 
     [Fact]
+    public async Task An_agent_reports_a_volume_that_its_host_has_never_had_until_the_directory_is_there()
+    {
+        await using var agent = new TestAgent();
+        AddVolume(agent.Api);
+        agent.Api.Patch(
+            VolumeKey, RuntimeNode.Parse($"status: {{reason: {PersistentVolume.DirectoryCreated}}}"), "status");
+        await agent.Host.StartAsync(default);
+        await UntilAsync(IsHostLost, agent.Api.Dump);
+        Directory.CreateDirectory(Path.Combine(agent.Data, "volumes", "pvc-1"));
+        agent.Api.Patch(VolumeKey, RuntimeNode.Parse("metadata: {labels: {a: b}}"));
+        await UntilAsync(() => !IsHostLost(), agent.Api.Dump);
+
+        bool IsHostLost() => agent.Api.Find<PersistentVolume>(null, "pvc-1")!.IsHostLost;
+    }
+
+    [Fact]
     public async Task Existing_directories_are_recorded_and_those_without_a_volume_are_reported_and_kept()
     {
         await using var agent = new TestAgent();
