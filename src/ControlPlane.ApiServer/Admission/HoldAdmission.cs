@@ -6,13 +6,15 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.DynamicAdmission;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
 /// <summary>Enforces the <see cref="ClusterHold"/>, and keeps any request from creating one.</summary>
-internal sealed class HoldAdmission : AdmissionPlugin
+internal sealed class HoldAdmission(PipelineContext context) : AdmissionPlugin
 {
     // Every write of a pod looks it up several times.
     private static readonly byte[] StoreKey = ObjectKeys.Of(ClusterHold.Key);
@@ -25,7 +27,9 @@ internal sealed class HoldAdmission : AdmissionPlugin
         _ => false,
     };
 
-    public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => Find(view) is not null;
+    public static bool IsHeld(StoreView view) => Find(view) is not null;
+
+    public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => IsHeld(view);
 
     public override void Mutate(AdmissionRequest request)
     {
@@ -47,11 +51,7 @@ internal sealed class HoldAdmission : AdmissionPlugin
         }
 
         if (request.Caller.IsIn(Caller.Masters)) return;
-        if (request.Resource == Node.Resource && hold.At("data", ClusterHold.SinceKey) is null)
-        {
-            throw ApiErrors.ServiceUnavailable("the leader is still stopping the pods of the backup; try again");
-        }
-
+        if (request.Resource == Node.Resource) CheckNode(request, hold);
         var liftsGate = request.Resource == Pod.Resource && IsGated(request.OldObject) && !IsGated(request.Object);
         var changesPolicy = request.Resource.Plural == "networkpolicies" && request.Name == ClusterHold.PolicyName;
         if (liftsGate || changesPolicy) throw Forbidden(request, "only the server may change this");
@@ -63,6 +63,26 @@ internal sealed class HoldAdmission : AdmissionPlugin
         if (request.Resource != Pod.Resource || !request.Target.CreatesObject || Find(request.View) is null) return;
         request.Include(Replacement.Unchanged(request.View.Get(StoreKey)!));
     }
+
+    // A host that has survived keeps its pods. No other may start them.
+    private void CheckNode(AdmissionRequest request, JsonObject hold)
+    {
+        var isPrepared = hold.At("data", ClusterHold.SinceKey) is not null;
+        if (!isPrepared || (request.OldObject is null && HasPods(request)))
+        {
+            throw ApiErrors.ServiceUnavailable("the leader is still deleting pods of the backup; try again");
+        }
+
+        if (request.OldObject is null || AgentOf(request.Object) == AgentOf(request.OldObject)) return;
+        throw ApiErrors.Forbidden(request.Resource, request.Name, "the cluster is held, and its backup has this node "
+            + $"on another host. If that is lost, first run: controlplane delete node {request.Name}");
+    }
+
+    private static string AgentOf(JsonObject? node) => node.Text("metadata", "annotations", Node.AgentAnnotation);
+
+    private bool HasPods(AdmissionRequest request) => context.Documents(request.View, Pod.Resource).Any(pod =>
+        pod.Text("spec", "nodeName") == request.Name
+        && pod.Text("status", "phase") is not (PodPhase.Succeeded or PodPhase.Failed));
 
     private static void CheckRecord(AdmissionRequest request)
     {

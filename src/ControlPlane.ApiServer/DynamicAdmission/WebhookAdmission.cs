@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
@@ -66,6 +67,7 @@ internal sealed class WebhookAdmission(
         var called = new HashSet<Webhook>();
         var outdated = new HashSet<Webhook>();
         var hasChanged = false;
+        var isHeld = HoldAdmission.IsHeld(request.View);
         foreach (var webhook in all.Where(one => one.IsMutating)) await RunAsync(webhook);
         if (!hasChanged || called.Count == 0) return;
         var before = request.Object!.DeepClone();
@@ -79,7 +81,8 @@ internal sealed class WebhookAdmission(
         async Task RunAsync(Webhook webhook)
         {
             if (await MatchAsync(webhook, reviewed, cancellationToken) is not { } version) return;
-            var response = await CallAsync(webhook, reviewed, version, cancellationToken);
+            var response = isHeld ? Unreachable(webhook, ClusterHold.Message)
+                : await CallAsync(webhook, reviewed, version, cancellationToken);
             request.Warnings.AddRange(response.Warnings);
             if (response.Denial is { } denial) throw new ApiException(denial);
             if (response.Patch is { } patch
@@ -109,8 +112,10 @@ internal sealed class WebhookAdmission(
             if (await MatchAsync(webhook, reviewed, cancellationToken) is { } version) matched.Add((webhook, version));
         }
 
-        var responses = await Task.WhenAll(
-            matched.ConvertAll(one => CallAsync(one.Webhook, reviewed, one.Version, cancellationToken)));
+        var responses = HoldAdmission.IsHeld(request.View)
+            ? [.. matched.Select(one => Unreachable(one.Webhook, ClusterHold.Message))]
+            : await Task.WhenAll(
+                matched.ConvertAll(one => CallAsync(one.Webhook, reviewed, one.Version, cancellationToken)));
         request.Warnings.AddRange(responses.SelectMany(response => response.Warnings));
         if (Array.Find(responses, response => response.Denial is not null) is { Denial: { } denial })
         {
@@ -164,8 +169,11 @@ internal sealed class WebhookAdmission(
         }
     }
 
-    private ImmutableArray<Webhook> WebhooksFor(AdmissionRequest request) =>
-        _webhooks.At(request.View) is { IsEmpty: false } all && !AdmissionExemptions.Cover(request) ? all : [];
+    private ImmutableArray<Webhook> WebhooksFor(AdmissionRequest request)
+    {
+        var all = _webhooks.At(request.View);
+        return all.IsEmpty || AdmissionExemptions.Cover(request) || HeldWebhooks.AreSkippedBy(request) ? [] : all;
+    }
 
     // Reads the request only before its first await, so calls can overlap.
     private async Task<WebhookResponse> CallAsync(
@@ -185,8 +193,13 @@ internal sealed class WebhookAdmission(
         catch (BackendException exception)
         {
             context.Backends.WebhookFailures.Record(webhook.Id, exception.Message);
-            var cause = $"failed calling webhook \"{webhook.Name}\": {stage}{exception.Message}";
-            return new(webhook.IgnoresFailure ? null : webhook.Failure(cause).Status, null, []);
+            return Unreachable(webhook, stage + exception.Message);
         }
+    }
+
+    private static WebhookResponse Unreachable(Webhook webhook, string reason)
+    {
+        var cause = $"failed calling webhook \"{webhook.Name}\": {reason}";
+        return new(webhook.IgnoresFailure ? null : webhook.Failure(cause).Status, null, []);
     }
 }

@@ -38,7 +38,7 @@ internal static class AdmissionPlugins
         new IngressPolicyAdmission(pipeline.Context),
         new LocalVolumeAdmission(pipeline.Authorizer),
         new DatabaseAdmission(pipeline.Authorizer),
-        new HoldAdmission(),
+        new HoldAdmission(pipeline.Context),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, TaskAdmission.RequiredLevel),
 

@@ -15,8 +15,8 @@ using ControlPlane.Platform;
 namespace ControlPlane.Apps.Operations;
 
 /// <summary>
-/// Requests a restore, whose steps are the planner's. Only for a role that may not request, and for a server before
-/// 0.7, does the client archive the last commits and check the result itself.
+/// Requests a restore, whose steps are the planner's. Only for a role that may not request, and below version
+/// level 8, does the client archive the last commits and check the result itself.
 /// </summary>
 internal sealed class DatabaseRestore(DatabaseSession database, CancellationToken stop)
 {
@@ -76,7 +76,7 @@ internal sealed class DatabaseRestore(DatabaseSession database, CancellationToke
         if (claim is null) return true;
         var name = DatabaseObjects.NameOf(Store.Name, database.Engine);
         return await DatabaseDriver.MayRequestAsync(Store, name, request, stop)
-            && await BackupHistories.AreServedAsync(App.Cluster, stop);
+            && await BackupHistories.AreRestoresCheckedAsync(App.Cluster, stop);
     }
 
     private async Task RestoreLaterVersionAsync(DatabaseRequest request)

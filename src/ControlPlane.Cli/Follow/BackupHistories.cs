@@ -23,17 +23,16 @@ internal static class BackupHistories
         }
     }
 
-    /// <summary>Returns false for a server before 0.7, and for a caller who may not list.</summary>
-    public static async Task<bool> AreServedAsync(Cluster cluster, CancellationToken stop)
+    /// <summary>Returns false if the leader may be of a release before 0.7, or the caller may not list.</summary>
+    public static async Task<bool> AreRestoresCheckedAsync(Cluster cluster, CancellationToken stop)
     {
         try
         {
-            await FetchAsync(cluster, cluster.Namespace, BackupHistoryList.ProbeClaim, stop);
-            return true;
+            return (await FetchAsync(cluster, cluster.Namespace, BackupHistoryList.ProbeClaim, stop)).ChecksRestores;
         }
-        catch (ApiException failure)
+        catch (ApiException)
         {
-            return failure.Status.Code == 500;
+            return false;
         }
     }
 

@@ -5,6 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
@@ -17,7 +18,7 @@ using ControlPlane.Client;
 
 namespace ControlPlane.Server.Backups;
 
-/// <summary>Stops a held cluster's pods, lets its databases start, and releases the others (ADR 245).</summary>
+/// <summary>Lets a held cluster start only its databases, and later releases the other pods (ADR 245).</summary>
 internal sealed class HoldSteps(IResourceClient client, TimeProvider time, CancellationToken stop)
 {
     /// <summary>Gets the name of an object whose write was rejected, which does not delay the others.</summary>
@@ -29,6 +30,7 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
         var hold = (await client.FindAsync(ClusterHold.Key, stop))?.ToDocument();
         var pods = await client.ListAsync<Pod>(ListQuery.All, stop);
         if (!ClusterHold.IsIn(hold)) return await ReleaseAsync(pods);
+        await DeleteOrphanedPodsAsync(pods);
         if (hold.At("data", ClusterHold.SinceKey) is null) await PrepareAsync(pods);
         else await StartDatabasesAsync(pods);
         return false;
@@ -36,14 +38,23 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
 
     private static bool IsGated(Pod pod) => pod.Spec.SchedulingGates.Any(gate => gate.Name == ClusterHold.Gate);
 
-    // An agent that took the name of a lost node would start its pods. Their replacements get the gate.
+    // An agent that took the name of a deleted node would start them, so admission makes it wait for this.
+    private async Task DeleteOrphanedPodsAsync(List<Pod> pods)
+    {
+        var nodes = (await client.ListAsync<Node>(ListQuery.All, stop)).Select(node => node.Metadata.Name).ToHashSet();
+        foreach (var pod in pods.Where(pod => pod.IsBound && !pod.IsFinished && !nodes.Contains(pod.Spec.NodeName!)))
+        {
+            await TryAsync(pod.Metadata.Name, () => DeleteAsync(pod));
+        }
+    }
+
+    private Task DeleteAsync(Pod pod) =>
+        client.DeleteIfExistsAsync(pod.ToKey(), new(GracePeriodSeconds: 0, Uid: pod.Metadata.Uid), stop);
+
     private async Task PrepareAsync(List<Pod> pods)
     {
-        foreach (var pod in pods.Where(pod => !pod.IsFinished && !IsGated(pod)))
-        {
-            await client.DeleteIfExistsAsync(pod.ToKey(), new(GracePeriodSeconds: 0, Uid: pod.Metadata.Uid), stop);
-        }
-
+        // No gate can be added to a pod. Their replacements get it.
+        foreach (var pod in pods.Where(pod => !pod.IsBound && !pod.IsFinished && !IsGated(pod))) await DeleteAsync(pod);
         if ((await client.GetSettingsAsync(stop)).FloatingAddress is { } address)
         {
             await SetAsync(ClusterHold.Key, ClusterSettings.FloatingAddressKey, address);

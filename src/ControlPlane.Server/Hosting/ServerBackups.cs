@@ -2,6 +2,7 @@ using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
+using ControlPlane.Replica;
 using ControlPlane.Server.Backups;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
@@ -30,7 +31,10 @@ internal sealed class ServerBackups
         };
         Directories = new(
             api.FindLocally, _owners, path => Inodes.AreShared(path, settings.DataDirectory), TimeProvider.System);
-        Histories = new(Configuration, _owners, Directories, api.Client, log);
+        Histories = new(Configuration, _owners, Directories, api.Client, log)
+        {
+            VersionFloor = () => opened.Member?.VersionFloor ?? VersionLevel.Current,
+        };
     }
 
     public BackupConfiguration Configuration { get; }
@@ -45,6 +49,7 @@ internal sealed class ServerBackups
         yield return context => new HoldController(context);
         var metrics = new VolumeBackupMetrics(_api.Metrics);
         yield return context => new VolumeCopyController(context, _api, Configuration, _owners, Directories, metrics);
+        yield return UnlessHeld(context => new OwnerHeartbeat(Configuration, _owners, Directories, context));
         if (_opened.Member is not { } member) yield break;
         var sources = new BackupSources(
             member.WriteSnapshotAsync, identity.ReadFiles, _api.Images!.FetchAllAsync, _api.Images!.TryRepairAsync);

@@ -17,6 +17,9 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
     // Each reads thousands of names, and on a hung mount blocks a thread.
     private const int ConcurrentListingsMax = 4;
 
+    // From this level on, no leader is of a release whose planner leaves those steps to the client.
+    private const int CheckedRestoreLevel = 8;
+
     // Includes the wait for a slot.
     private static readonly TimeSpan NamespaceTimeout = TimeSpan.FromMinutes(2);
 
@@ -27,10 +30,16 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
     // A namespace holds at most one slot.
     private readonly ConcurrentDictionary<string, SemaphoreSlim> _locksByNamespace = new();
 
+    public required Func<int> VersionFloor { get; init; }
+
     /// <inheritdoc cref="ApiServer.Sessions.BackupHistoryReader"/>
     public async Task<BackupHistoryList> ListAsync(string? @namespace, string? claim, CancellationToken stop)
     {
-        if (claim == BackupHistoryList.ProbeClaim) return new BackupHistoryList([]);
+        if (claim == BackupHistoryList.ProbeClaim)
+        {
+            return new BackupHistoryList([]) { ChecksRestores = VersionFloor() >= CheckedRestoreLevel };
+        }
+
         if (@namespace is null) return await ListInSlotAsync(_clusterSlots, null, claim, stop);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
         timeout.CancelAfter(NamespaceTimeout);
@@ -62,9 +71,15 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
             var owner = await owners.ReadAsync(client, stop);
             var volumes = configuration.VolumesOf(setup);
             var list = volumes is null ? new([]) : await ReadAsync(volumes, owner, @namespace, claim, stop);
-            if ((@namespace ?? claim) is not null || configuration.ClusterOf(setup) is not { } cluster) return list;
-            var last = await LastBackupOfOriginalAsync(cluster.Location, owner, stop);
-            return list with { LastWriteOfOriginal = new[] { last, list.LastWriteOfOriginal }.Max() };
+            var location = configuration.ClusterOf(setup)?.Location ?? volumes?.Location;
+            if ((@namespace ?? claim) is not null || location is null) return list;
+            var backup = await LastBackupOfOriginalAsync(location, owner, stop);
+            var heartbeat = await OwnerHeartbeat.ReadOfAncestorsAsync(location, owner, stop);
+            return list with
+            {
+                LastWriteOfOriginal = new[] { backup, heartbeat, list.LastWriteOfOriginal }.Max(),
+                OriginalHasHeartbeat = heartbeat is not null,
+            };
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or InputException)
         {
@@ -104,6 +119,7 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
         BackupLocation location, BackupOwner owner, CancellationToken stop)
     {
         await RequireMountAsync(location, stop);
+        if (configuration.ClusterOf(configuration.Setup) is null) return null;
         using var storage = location.Open();
         var names = (await storage.ListAsync(stop)).Select(file => BackupName.Parse(file.Name)).OfType<BackupName>();
         return LastOfAncestors(names.Select(name => (name.Owner, name.Time)), owner);

@@ -4,14 +4,18 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.DynamicAdmission;
 using ControlPlane.Client;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Harness;
+using ControlPlane.Harness.Backends;
 using ControlPlane.Server.Backups;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.InMemory;
@@ -43,6 +47,7 @@ public sealed class HoldTests
     public async Task A_held_cluster_starts_only_the_pods_that_a_database_owns_until_it_is_resumed()
     {
         CreatePod("worker", spec: ", nodeName: lost");
+        CreatePod("pending");
         Restore();
         Assert.False(await StepAsync());
         Assert.Empty(_api.All<Pod>());
@@ -89,6 +94,70 @@ public sealed class HoldTests
     }
 
     [Fact]
+    public async Task A_host_that_has_survived_keeps_its_pods_and_no_other_can_start_them()
+    {
+        var node = Create(Node.Resource, NodeOf("old")).Key;
+        CreatePod("worker", spec: ", nodeName: a");
+        Restore();
+        await StepAsync();
+        await StepAsync();
+        var agent = _api.For(new("system:node:a", [Caller.Nodes]));
+        await agent.MergePatchAsync(node, TestPipeline.Parse("metadata: {annotations: {a: b}}"), Stop);
+        Assert.Equal("worker", Ungated);
+
+        var newcomer = TestPipeline.Parse(NodeOf("new"));
+        Assert.Contains("delete node a", await RejectionOfAsync(agent.MergePatchAsync(node, newcomer, Stop)));
+        _api.Delete(node);
+        Assert.Contains("still deleting pods", await RejectionOfAsync(agent.CreateAsync<Node>(null, newcomer, Stop)));
+        await StepAsync();
+        await agent.CreateAsync<Node>(null, newcomer, Stop);
+        Assert.Empty(_api.All<Pod>());
+
+        static string NodeOf(string id) => $"metadata: {{name: a, annotations: {{{Node.AgentAnnotation}: {id}}}}}";
+    }
+
+    [Fact]
+    public async Task No_webhook_is_called_and_only_a_recovery_skips_them()
+    {
+        await using var backend = await FakeBackend.StartAsync();
+        Create(MemberObjects.Roles, "metadata: {name: r}, rules: [{apiGroups: ['*'], verbs: ['*'], resources: ['*']}]");
+        Create(MemberObjects.RoleBindings,
+            "metadata: {name: r}, roleRef: {kind: Role, name: r}, subjects: [{kind: Group, name: team}]");
+        const string Rules = "rules: [{apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['*']}]";
+        Create(Registrations.Validating, $"metadata: {{name: a}}, webhooks: [{{{backend.Webhook("a")}, {Rules}}}]");
+        Create(Registrations.Mutating,
+            $"metadata: {{name: b}}, webhooks: [{{{backend.Webhook("b")}, {Rules}, failurePolicy: Ignore}}]");
+        Restore();
+
+        var server = Create(
+            DatabaseServer.Resource, "metadata: {name: a-postgres}, spec: {engine: postgres, version: 17}");
+        CreatePod("a-postgres-0", CreateSet("a-postgres", server));
+        Assert.Contains("is held", Assert.Throws<ApiException>(() => CreatePod("b-0", CreateSet("b", null))).Message);
+        const string Patroni = "system:serviceaccount:ns:a-postgres-members";
+        await CreateMapAsync(Patroni, "a-postgres-leader");
+        Assert.Contains("is held", await RejectionOfAsync(CreateMapAsync(Patroni, "other")));
+        Assert.Contains("is held", await RejectionOfAsync(CreateMapAsync("joe", "a-postgres-sync")));
+        Assert.Empty(backend.Reviews);
+
+        Task CreateMapAsync(string user, string name) => _api.For(new(user, ["team"]))
+            .CreateAsync<ConfigMap>("ns", TestPipeline.Parse($"metadata: {{name: {name}}}"), Stop);
+    }
+
+    [Fact]
+    public async Task A_copy_sees_the_last_heartbeat_of_its_original_and_of_no_other_cluster()
+    {
+        using var scratch = new Scratch();
+        var location = new BackupLocation(scratch.DirectoryPath);
+        var copy = new BackupOwner("copy", ["original"]);
+        var time = DateTimeOffset.UnixEpoch;
+        Assert.Null(await OwnerHeartbeat.ReadOfAncestorsAsync(location, copy, Stop));
+        await OwnerHeartbeat.WriteAsync(location, new("original", []), time, Stop);
+        await OwnerHeartbeat.WriteAsync(location, new("original", []), time.AddMinutes(1), Stop);
+        await OwnerHeartbeat.WriteAsync(location, new("other", []), time.AddMinutes(2), Stop);
+        Assert.Equal(time.AddMinutes(1), await OwnerHeartbeat.ReadOfAncestorsAsync(location, copy, Stop));
+    }
+
+    [Fact]
     public async Task The_storage_of_a_held_cluster_rejects_writes_and_deletions()
     {
         using var scratch = new Scratch();
@@ -100,6 +169,9 @@ public sealed class HoldTests
         await Assert.ThrowsAsync<IOException>(() => storage.DeleteAsync("a", Stop));
         Assert.Equal([("a", 8L)], await storage.ListAsync(Stop));
     }
+
+    private static async Task<string> RejectionOfAsync(Task write) =>
+        (await Assert.ThrowsAsync<ApiException>(() => write)).Message;
 
     private void Restore()
     {

@@ -44,6 +44,12 @@ internal sealed record BackupHistoryList(ImmutableArray<BackupHistory> Items)
 
     /// <summary>Without a filter: the last write of a cluster from which this one was restored.</summary>
     public DateTimeOffset? LastWriteOfOriginal { get; init; }
+
+    /// <summary>Without a filter: whether such a cluster has written a heartbeat, as none before 0.7 does.</summary>
+    public bool OriginalHasHeartbeat { get; init; }
+
+    /// <summary>For <see cref="ProbeClaim"/>: whether any leader archives and checks a database's restore.</summary>
+    public bool ChecksRestores { get; init; }
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,

@@ -14,7 +14,7 @@ internal static class ClusterHold
 {
     public const string ScopeKey = "scope", Scope = "cluster";
 
-    /// <summary>The leader sets it to the time at which it has deleted the backup's running pods.</summary>
+    /// <summary>The leader sets it to the time at which it has prepared the cluster for new nodes.</summary>
     public const string SinceKey = "since";
 
     /// <summary>The scheduling gate of the pods that are held.</summary>
@@ -26,6 +26,9 @@ internal static class ClusterHold
     public const string ResumeCommand = "controlplane backup resume";
 
     public const string Message = $"the cluster is held after a restore; to end that, run: {ResumeCommand}";
+
+    /// <summary>How often a leader that is not held writes to the backup storage, even if it has no backup.</summary>
+    public static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(30);
 
     public static ResourceKey Key => ScheduleHold.Key;
 

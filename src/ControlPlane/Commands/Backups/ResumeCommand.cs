@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Cli;
 using ControlPlane.Cli.Follow;
 using ControlPlane.Client;
@@ -14,6 +15,9 @@ namespace ControlPlane.Commands.Backups;
 /// <summary><c>controlplane backup resume</c>: ends a <see cref="ClusterHold"/>.</summary>
 internal static class ResumeCommand
 {
+    // Allows for an election, and for a slow write.
+    private static readonly TimeSpan Silence = 2 * ClusterHold.HeartbeatInterval;
+
     public static Command Create(Terminal terminal)
     {
         var force = new Option<bool>("--force") { Description = "Even if the original has written since the restore" };
@@ -57,18 +61,31 @@ internal static class ResumeCommand
     {
         if (!hold.TryGetTime(out var since, "data", ClusterHold.SinceKey))
         {
-            throw new UserException("the leader has not yet stopped the pods of the backup; try again");
+            throw new UserException("the leader is still preparing the restored cluster; try again");
         }
 
-        var last = (await BackupHistories.ListAsync(cluster, null, stop)).LastWriteOfOriginal;
-        if (last is null || last <= since)
+        var storage = await BackupHistories.ListAsync(cluster, null, stop);
+        if (storage.OriginalHasHeartbeat && !(storage.LastWriteOfOriginal > since))
         {
-            terminal.Error.WriteLine($"The original has written no backup since {since:u}. An idle one looks the same, "
-                + "so make sure that it is off.");
-            return;
+            var time = TimeProvider.System;
+
+            // The leader's clock may be ahead of this one.
+            var left = Math.Clamp((since + Silence - time.GetUtcNow()).TotalSeconds, 0, Silence.TotalSeconds);
+            if (left >= 1) terminal.Error.WriteLine($"waiting {left:0} s to see whether the original still runs");
+            await Task.Delay(Saturating.Seconds(left), time, stop);
+            storage = await BackupHistories.ListAsync(cluster, null, stop);
         }
 
-        throw new UserException($"the original cluster still runs: it wrote to the backup storage at {last:u}, after "
-            + $"this one started at {since:u}. If it is off by now, add --force; this cluster lacks its later changes");
+        var last = storage.LastWriteOfOriginal;
+        if (last > since)
+        {
+            throw new UserException($"the original cluster still runs: it wrote to the backup storage at {last:u}, "
+                + $"after this one started at {since:u}. If it is off by now, add --force; this cluster lacks its "
+                + "later changes");
+        }
+
+        if (storage.OriginalHasHeartbeat) return;
+        terminal.Error.WriteLine($"The original has written no backup since {since:u}. An idle one of a release before "
+            + "0.7 looks the same, so make sure that it is off.");
     }
 }
