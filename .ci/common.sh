@@ -25,6 +25,12 @@ use_tools() {
   export CONTROLPLANE_TEST_PACKAGES=$tools/nuget CONTROLPLANE_TEST_PATRONI=$tools/patroni
 }
 
+# Puts `weed`, an S3 server, on the PATH.
+use_seaweedfs() {
+  export PATH=$PATH:$tools/seaweedfs/bin
+  command -v weed >/dev/null || micromamba create -qy -p "$tools/seaweedfs" -c conda-forge seaweedfs
+}
+
 native_inputs_hash() {
   {
     dotnet --version

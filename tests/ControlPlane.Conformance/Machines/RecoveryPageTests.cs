@@ -67,7 +67,8 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
             {Sql} 'create table later as select 17'
             """);
         await WaitForArchiveAsync();
-        await RunAsync($"find {Backups} -type f ! -name '*partial' | xargs sha256sum > sums");
+        await RunAsync($"find {Backups} -type f ! -name '*partial' ! -path '*/.controlplane-owners/*' "
+            + "| xargs sha256sum > sums");
         Copy("sums", to: 2);
         Copy("backup.key", to: 2);
 
@@ -81,12 +82,14 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         Assert.Contains("timeout expired", await Hosts.FailsAsync(2, $"{Admin}kubectl exec shop-postgres-0 -- "
             + "/usr/lib/postgresql/17/bin/psql 'host=10.0.0.1 port=6443 connect_timeout=2'"));
         await UntilAsync(2, $"{Admin}controlplane doctor", "is held");
+        await UntilAsync(2, $"{Admin}controlplane status", "is held");
         await Hosts.FailsAsync(2, $"{Admin}controlplane app db backup -a shop postgres");
         var owners = await RunAsync($"sha256sum -c --quiet sums; find {Backups} -type f | grep -oE 'Z-[0-9a-f]+'");
         Assert.Single(owners.Trim().Split('\n').Distinct());
+        Assert.Single(Directory.GetFiles($"{Backups}/.controlplane-owners"), file => !file.EndsWith("partial"));
 
-        await Hosts.OkAsync(1, $"{Admin}controlplane backup now");
-        Assert.Contains("still runs", await Hosts.FailsAsync(2, Admin + steps[1]));
+        // The original is idle.
+        Assert.Contains("still runs", await FailsAsync(steps[1]));
         await Hosts.DestroyAsync(1);
         await RunAsync($"{steps[1]} --force; controlplane backup now");
         await AssertDataAsync();
@@ -162,15 +165,5 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         await RunAsync(everything[1]);
         await AssertDataAsync();
         await UntilServingAsync("good");
-    }
-
-    // The archiver has finished the segment once it is in the outbox, and the leader empties that every minute.
-    private async Task WaitForArchiveAsync()
-    {
-        var segment = await RunAsync($"{Sql} 'select pg_walfile_name(pg_switch_wal())' -U controlplane");
-        var isArchived = $"select last_archived_wal >= '{segment.Trim()}' from pg_stat_archiver";
-        await UntilAsync(1, $"{Admin}{Sql} \"{isArchived}\"", "^t");
-        var waiting = $"find /data -name '{segment.Trim()}.gz'; echo shipped";
-        await UntilAsync(1, $"{Admin}kubectl exec shop-postgres-0 -- sh -c \"{waiting}\"", "^shipped");
     }
 }

@@ -15,6 +15,11 @@ public abstract class ShopHosts(ITestOutputHelper output, string manualPage) : R
 
     protected string Backups => Hosts.Scratch["backups"];
 
+    protected int PostgresVersion { get; private set; }
+
+    /// <summary>Precedes every script of <see cref="RunAsync"/>.</summary>
+    protected string Variables { get; set; } = "";
+
     /// <summary>Returns the commands under a heading. The count fails the test if a block is added.</summary>
     protected string[] BlocksOf(string heading, int count)
     {
@@ -28,26 +33,45 @@ public abstract class ShopHosts(ITestOutputHelper output, string manualPage) : R
     /// <param name="binary">What the hosts have as <c>controlplane</c>, or null for this build.</param>
     protected async Task StartAsync(int serverCount, string? binary = null)
     {
-        await Hosts.StartAsync(serverCount + 1);
-        var (postgres, _) = DatabaseImages.AddTo(Hub);
-        await ServeImagesAsync(serverCount + 1);
-        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, kubeconfig: "", Hosts.Scratch);
-        for (var host = 1; host <= 2; host++) await Hosts.OkAsync(host, $"ln -s {kubectl.BinaryPath} /run/bin/kubectl");
+        await BootAsync(serverCount + 1);
         for (var host = 1; binary is not null && host <= serverCount; host++) await UseBinaryAsync(host, binary);
         await Hosts.OkAsync(1, "controlplane setup");
         for (var host = 2; host <= serverCount; host++) await JoinAsync(host, "10.0.0.1", isServer: true);
+        await SetUpBackupsAsync(Backups);
+        await DeployShopAsync($"host-{serverCount}");
+    }
+
+    /// <summary>Starts blank hosts that have kubectl, and can pull the databases' images.</summary>
+    protected async Task BootAsync(int hostCount)
+    {
+        await Hosts.StartAsync(hostCount);
+        Directory.CreateDirectory(Backups);
+        (PostgresVersion, _) = DatabaseImages.AddTo(Hub);
+        await ServeImagesAsync(hostCount);
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, kubeconfig: "", Hosts.Scratch);
+        for (var host = 1; host <= hostCount; host++)
+        {
+            await Hosts.OkAsync(host, $"ln -s {kubectl.BinaryPath} /run/bin/kubectl");
+        }
+    }
+
+    protected Task<string> SetUpBackupsAsync(string location) =>
+        RunAsync($"controlplane backup setup {location} --recipient $(controlplane backup keygen backup.key)");
+
+    /// <summary>Deploys the app on one node, and backs up its volume and its database before the first order.</summary>
+    protected async Task DeployShopAsync(string node)
+    {
         await RunAsync($$"""
-            mkdir shop {{Backups}}
-            controlplane backup setup {{Backups}} --recipient $(controlplane backup keygen backup.key)
+            mkdir shop
             cat > shop/Procfile <<'END'
             web: echo ${PAGE:-good} > index.html; exec busybox httpd -f -p $PORT
             worker: sleep 100000
             END
             cat > shop/Appfile.yaml <<END
-            databases: {postgres: {version: {{postgres}} } }
+            databases: {postgres: {version: {{PostgresVersion}} } }
             processes: {worker: {volumes: {uploads: {path: /uploads} } } }
             END
-            kubectl cordon -l kubernetes.io/hostname; kubectl uncordon host-{{serverCount}}
+            kubectl cordon -l kubernetes.io/hostname; kubectl uncordon {{node}}
             env $(cat /etc/default/controlplane-agent) controlplane deploy shop --from busybox --host shop.test
             kubectl uncordon -l kubernetes.io/hostname
             {{InWorker}} 'echo sunset > /uploads/photo'
@@ -71,10 +95,44 @@ public abstract class ShopHosts(ITestOutputHelper output, string manualPage) : R
     protected Task<string> UntilServingAsync(string page) =>
         UntilAsync(AdminHost, $"curl -sm 3 -H 'Host: shop.test' 10.0.0.{AdminHost}", $"^{page}\n$");
 
-    protected async Task<string> RunAsync(string script)
+    /// <summary>Creates <c>orders-postgres</c> from a manifest, and waits until it is ready.</summary>
+    protected Task<string> ApplyOrdersAsync(string team, string fields) => RunAsync($$"""
+        kubectl apply -n {{team}} -f - <<END
+        {apiVersion: controlplane.dev/v1, kind: DatabaseServer, metadata: {name: orders-postgres},
+         spec: {engine: postgres, {{fields}} } }
+        END
+        kubectl wait -n {{team}} --for condition=Ready databaseserver/orders-postgres {{TestTimeout.Flag}}
+        """);
+
+    /// <summary>Waits until a database can be restored to any time from now on.</summary>
+    protected Task<string> UntilArchivingAsync(string team, string claim) => UntilAsync(
+        AdminHost, $"{Admin}sleep 1; controlplane backup histories -n {team}", $"{claim} .*any time");
+
+    /// <summary>Ends the WAL segment of a database's primary, and waits until the leader has stored it.</summary>
+    protected async Task WaitForArchiveAsync(string app = "shop", string team = "default")
     {
-        var printed = await Hosts.OkAsync(AdminHost, Admin + script);
-        TestContext.Current.TestOutputHelper!.WriteLine($"$ {script}\n{printed}");
+        var sql = $"controlplane app db shell -n {team} -a {app} postgres -- -U controlplane -Atc";
+
+        // A segment without a record would not end.
+        var segment = (await RunAsync($"{sql} 'select txid_current()' -c 'select pg_walfile_name(pg_switch_wal())'"))
+            .Trim().Split('\n')[^1];
+        var isArchived = $"select last_archived_wal >= '{segment}' from pg_stat_archiver";
+        await UntilAsync(AdminHost, $"{Admin}{sql} \"{isArchived}\"", "^t");
+        var pod = await RunAsync(
+            $"kubectl get -n {team} databaseserver {app}-postgres -o jsonpath={{.status.primary}}");
+        var waiting = $"sleep 1; find /data -name '{segment}.gz'; echo shipped";
+        await UntilAsync(AdminHost, $"{Admin}kubectl exec -n {team} {pod} -- sh -c \"{waiting}\"", "^shipped");
+    }
+
+    protected async Task<string> RunAsync(string script) =>
+        Log(script, await Hosts.OkAsync(AdminHost, Admin + Variables + script));
+
+    protected async Task<string> FailsAsync(string script) =>
+        Log(script, await Hosts.FailsAsync(AdminHost, Admin + Variables + script));
+
+    private static string Log(string script, string printed)
+    {
+        TestContext.Current.TestOutputHelper!.WriteLine($"{DateTime.UtcNow:mm:ss} $ {script}\n{printed}");
         return printed;
     }
 }

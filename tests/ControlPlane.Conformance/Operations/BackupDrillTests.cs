@@ -129,19 +129,9 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
 
     private async Task StartS3Async()
     {
-        File.WriteAllText(_scratch["s3.json"], """
-            {"identities": [{"name": "drill", "credentials": [{"accessKey": "drill", "secretKey": "secret"}],
-                "actions": ["Admin", "Read", "Write", "List"]}]}
-            """);
-        await RunAsync("ip link set lo up; mkdir s3");
-        await Start("weed server -dir=s3 -ip=127.0.0.1 -s3 -s3.config=s3.json -master.telemetry=false "
-            + "-master.volumeSizeLimitMB=500 -volume.max=30 -filer.localSocket=filer.sock -s3.localSocket=s3.sock")
-            .WaitForLineAsync("Start Seaweed S3 API Server");
-        await RunAsync("echo s3.bucket.create -name backups | weed shell -master=127.0.0.1:9333");
-        _environment["AWS_ACCESS_KEY_ID"] = "drill";
-        _environment["AWS_SECRET_ACCESS_KEY"] = "secret";
-        _environment["AWS_ENDPOINT_URL_S3"] = "http://127.0.0.1:8333";
-        _environment["AWS_SESSION_TOKEN"] = "";
+        await RunAsync("ip link set lo up");
+        _processes.Push(await SeaweedFs.StartAsync(_scratch));
+        foreach (var (name, value) in SeaweedFs.Variables) _environment[name] = value;
     }
 
     private async Task<string[]> ListAsync(string location = "s3://backups/drill", string key = "backup.key")
