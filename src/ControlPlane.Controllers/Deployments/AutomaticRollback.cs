@@ -3,7 +3,6 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Deployments;
 

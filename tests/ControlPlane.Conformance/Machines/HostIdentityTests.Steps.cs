@@ -61,7 +61,7 @@ public sealed partial class HostIdentityTests
         for log in /var/log/*.log; do mv $log $log.1; done
         """);
 
-    private Task<string> BootAsync(int host) =>
+    private Task<string> PowerOnAsync(int host) =>
         Hosts.OkAsync(host, "for unit in $(ls -r /etc/systemd/system); do systemctl start $unit; done");
 
     private async Task ReaddressAsync(int host, string address)

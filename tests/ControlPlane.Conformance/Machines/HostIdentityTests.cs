@@ -114,17 +114,17 @@ public sealed partial class HostIdentityTests(ITestOutputHelper output)
             """);
         await AssertWholeAsync();
         await Hosts.OkAsync(Spare, $"tar -xf {DiskImage} --xattrs -C /");
-        await BootAsync(Spare);
+        await PowerOnAsync(Spare);
         await UntilAsync(1, $"{Admin}controlplane status", BothAddresses);
         await AssertWholeAsync();
         await AssertCopyRunsNoPodAsync();
 
         await PowerOffAsync(Spare);
         await PowerOffAsync(3);
-        await BootAsync(Spare);
+        await PowerOnAsync(Spare);
         await UntilAsync(Spare, $"cat /var/log/{Agent}.log", "node host-3 has volumes and the address 10.0.0.3");
         await AssertCopyRunsNoPodAsync();
-        await BootAsync(3);
+        await PowerOnAsync(3);
         await AssertWholeAsync();
     }
 
@@ -158,7 +158,7 @@ public sealed partial class HostIdentityTests(ITestOutputHelper output)
         await AdminAsync("controlplane token create > token");
         Copy("token", Spare);
         await Hosts.OkAsync(Spare, $"tar -xf {DiskImage} --xattrs -C /");
-        await BootAsync(Spare);
+        await PowerOnAsync(Spare);
         var joined = await RunOnAsync(Spare, "controlplane setup --new-host --token-file token");
         Assert.Contains("Ready: host-4 is a node", joined);
         await AssertWholeAsync();
@@ -169,7 +169,7 @@ public sealed partial class HostIdentityTests(ITestOutputHelper output)
     {
         for (var host = 1; host <= Spare; host++) await PowerOffAsync(host);
         for (var host = 1; host <= Spare; host++) await ReaddressAsync(host, $"10.0.1.{host}");
-        for (var host = 1; host <= Spare; host++) await BootAsync(host);
+        for (var host = 1; host <= Spare; host++) await PowerOnAsync(host);
 
         const string seed = "--join https://10.0.1.1:6443";
         Assert.Contains("waits for host-2, host-3.", await FailOnAsync(1, "controlplane setup --node-ip 10.0.1.1"));
