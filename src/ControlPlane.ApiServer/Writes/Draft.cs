@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Rules;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.Store.States;
 

@@ -200,15 +200,16 @@ internal static class WriteSteps
 
     private static void NormalizeStored(Draft draft, JsonObject existing)
     {
+        var rules = KindTable.RulesOf(draft.Resource);
         if (WrittenSpec.AppliesTo(draft.Resource))
         {
             draft.StoredSpec = existing["spec"]?.DeepClone();
-            WrittenSpec.Normalize(existing, draft.Resource);
+            WrittenSpec.Normalize(existing, draft.Resource, rules);
             return;
         }
 
         CanonicalForm.Apply(existing, draft.Resource);
-        KindTable.RulesOf(draft.Resource).Default(existing);
+        rules.Default(existing);
     }
 
     // The controllers of an earlier release expect the normal form.

@@ -3,6 +3,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using ControlPlane.Api.Facts;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Rules;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.DatabaseServers;
@@ -24,7 +25,7 @@ internal sealed record DatabaseServer : IResource<DatabaseServer>
     public DatabaseServerStatus Status { get; init => field = value ?? new(); } = new();
 
     static DatabaseServer IResource<DatabaseServer>.Read(ResourceObject item) =>
-        WrittenSpec.Read<DatabaseServer>(item);
+        WrittenSpec.Read<DatabaseServer>(item, new DatabaseServerRules());
 }
 
 /// <summary>The settings of a database.</summary>

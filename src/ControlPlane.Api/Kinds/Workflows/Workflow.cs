@@ -6,6 +6,7 @@ using System.Text.Json.Serialization.Metadata;
 using ControlPlane.Api.Facts;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Api.Views;
 
@@ -33,7 +34,8 @@ public sealed record Workflow : IResource<Workflow>
 
     public WorkflowStatus Status { get; init => field = value ?? new(); } = new();
 
-    static Workflow IResource<Workflow>.Read(ResourceObject item) => WrittenSpec.Read<Workflow>(item);
+    static Workflow IResource<Workflow>.Read(ResourceObject item) =>
+        WrittenSpec.Read<Workflow>(item, new WorkflowRules());
 
     /// <summary>Returns null if it is suspended, has no schedule, or this host lacks its time zone.</summary>
     public CronClock? CreateClock() =>

@@ -3,6 +3,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using ControlPlane.Api.Facts;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Rules;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Workflows;
@@ -25,7 +26,8 @@ public sealed record WorkflowRun : IResource<WorkflowRun>
 
     public WorkflowRunStatus Status { get; init => field = value ?? new(); } = new();
 
-    static WorkflowRun IResource<WorkflowRun>.Read(ResourceObject item) => WrittenSpec.Read<WorkflowRun>(item);
+    static WorkflowRun IResource<WorkflowRun>.Read(ResourceObject item) =>
+        WrittenSpec.Read<WorkflowRun>(item, new WorkflowRunRules());
 
     /// <summary>Whether all steps have ended and no retry is requested.</summary>
     [JsonIgnore]

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Rules;
 using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;

@@ -1,8 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.Workflows;
 
-namespace ControlPlane.Api.Kinds;
+namespace ControlPlane.Api.Rules;
 
 /// <summary>
 /// Builds the conditions by which kstatus, and so Helm and Flux, judge whether an object is done (ADR 250).
@@ -11,16 +10,19 @@ internal static class ReadyConditions
 {
     public const string Ready = "Ready", Stalled = "Stalled";
 
+    // The reasons, which runs and copies also have as phases.
+    private const string Pending = "Pending", Succeeded = "Succeeded", Failed = "Failed";
+
     /// <summary>Sets the conditions of an object that its controller has yet to see.</summary>
     public static void SetPending(JsonObject document) => SetFromPhase(document, null);
 
     /// <summary>Sets the conditions of an object that runs once, from the rest of its status.</summary>
-    /// <param name="phase">Null if it has not started. Copies of volumes have the phases of runs.</param>
+    /// <param name="phase">Null if it has not started.</param>
     public static void SetFromPhase(JsonObject document, string? phase)
     {
         var message = phase is null ? "" : document.Text("status", "message");
-        var ready = Of(Ready, isTrue: phase == WorkflowPhase.Succeeded, phase ?? WorkflowPhase.Pending, message);
-        if (phase == WorkflowPhase.Failed) Set(document, ready, Of(Stalled, isTrue: true, phase, message));
+        var ready = Of(Ready, isTrue: phase == Succeeded, phase ?? Pending, message);
+        if (phase == Failed) Set(document, ready, Of(Stalled, isTrue: true, phase, message));
         else Set(document, ready);
     }
 

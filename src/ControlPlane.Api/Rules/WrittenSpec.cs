@@ -5,7 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 
-namespace ControlPlane.Api.Kinds;
+namespace ControlPlane.Api.Rules;
 
 /// <summary>
 /// The spec of one of our kinds as its user spelled it. Admission, validation and controllers see the normal form, and
@@ -38,21 +38,21 @@ internal sealed class WrittenSpec
 
     /// <summary>Brings the spec of a stored object into the normal form, in place.</summary>
     /// <exception cref="ApiException">400 if a value has the wrong type.</exception>
-    public static void Normalize(JsonObject document, ResourceDescriptor resource)
+    public static void Normalize(JsonObject document, ResourceDescriptor resource, KindRules rules)
     {
         new DocumentCleaner(resource.Kind).CleanMember(
             document, "spec", SchemaCatalog.BuiltIn.Of(resource).Fields["spec"].Node);
         CanonicalForm.Apply(document, resource);
-        KindTable.RulesOf(resource).Default(document);
+        rules.Default(document);
     }
 
     /// <summary>Returns the typed view of an object's normal form.</summary>
-    public static T Read<T>(ResourceObject item) where T : class, IResource<T>
+    public static T Read<T>(ResourceObject item, KindRules rules) where T : class, IResource<T>
     {
         var document = item.ToDocument();
         try
         {
-            Normalize(document, item.Resource);
+            Normalize(document, item.Resource, rules);
         }
         catch (ApiException invalid)
         {
