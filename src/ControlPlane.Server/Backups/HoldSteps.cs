@@ -53,8 +53,10 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
 
     private async Task PrepareAsync(List<Pod> pods)
     {
-        // No gate can be added to a pod. Their replacements get it.
-        foreach (var pod in pods.Where(pod => !pod.IsBound && !pod.IsFinished && !IsGated(pod))) await DeleteAsync(pod);
+        // No gate can be added to a pod. Their replacements get it. A node that returns would repeat a task that has
+        // finished since the backup.
+        var startable = pods.Where(pod => !pod.IsBound || pod.Spec.RestartPolicy is "Never" or "OnFailure");
+        foreach (var pod in startable.Where(pod => !pod.IsFinished && !IsGated(pod))) await DeleteAsync(pod);
         if ((await client.GetSettingsAsync(stop)).FloatingAddress is { } address)
         {
             await SetAsync(ClusterHold.Key, ClusterSettings.FloatingAddressKey, address);
