@@ -10,7 +10,7 @@ public sealed record Website : Custom<Website, WebsiteSpec, WebsiteStatus>;
 public sealed record WebsiteSpec([Description("The text of the page.")] string Html, [Column] int Port = 8090);
 
 // Helm, Flux and Argo CD wait for the generation, and for the condition Ready.
-public sealed record WebsiteStatus([Column] bool Ready, Condition[] Conditions, long ObservedGeneration = -1);
+public sealed record WebsiteStatus([Column] bool? Ready, Condition[] Conditions, long ObservedGeneration = -1);
 
 public sealed record Condition(string Type, string Status);
 
