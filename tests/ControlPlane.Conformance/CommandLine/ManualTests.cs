@@ -132,8 +132,7 @@ public sealed partial class ManualTests
                     continue;
                 }
 
-                // These show a state that controllers reach after the previous command has returned.
-                var isPolled = command.StartsWith("kubectl get ") || command.StartsWith("curl http://127.0.0.1:");
+                var isPolled = ShowsLaterState(command);
                 var withTimeout = command.Replace("kubectl wait ", $"kubectl wait {TestTimeout.Flag} ");
                 var script = $". ./exports; trap 'export -p >exports' EXIT; {withTimeout}";
                 var finished = await Eventually.BecomesAsync(
@@ -164,6 +163,12 @@ public sealed partial class ManualTests
         await RunAsync(page, Kubectl.Newest,
             (_, environment) => environment["CONTROLPLANE_REGISTRIES"] = $"docker.io=http://{address}", edit);
     }
+
+    // Controllers reach a state after the previous command has returned, and a running pod may not have printed yet.
+    // The log of a Job that has ended must be complete at once.
+    private static bool ShowsLaterState(string command) =>
+        command.StartsWith("kubectl get ") || command.StartsWith("curl http://127.0.0.1:")
+        || RunningPodLogs().IsMatch(command);
 
     // A command is one line without its comment, or extends to the end of its here-document.
     private static (string Command, string[] Output) ParseStep(string step)
@@ -196,6 +201,9 @@ public sealed partial class ManualTests
 
     [GeneratedRegex(@"^\$ ", RegexOptions.Multiline)]
     private static partial Regex Prompt();
+
+    [GeneratedRegex(@"^kubectl (-n \S+ )?logs (deployment/|daemonset/|-l \S+=)")]
+    private static partial Regex RunningPodLogs();
 
     [GeneratedRegex(@"127\.0\.0\.1:\d+")]
     private static partial Regex LoopbackAddress();
