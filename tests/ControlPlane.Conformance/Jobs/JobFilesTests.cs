@@ -9,7 +9,7 @@ public sealed class JobFilesTests(ITestOutputHelper output) : IAsyncDisposable
     private const string Training = """
         runs=0; [ ! -e checkpoints/runs ] || runs=$(cat checkpoints/runs)
         trap 'sleep 0.5; echo $((runs + 1)) >checkpoints/runs; echo saved; exit 0' TERM
-        echo "run $runs as $(id -un)"; echo x >.history; echo directory >log; echo output >$OUTPUT_DIR/log
+        echo x >.history; echo directory >log; echo output >$OUTPUT_DIR/log; echo "run $runs as $(id -un)"
         [ $runs -lt 2 ] || exit 0
         sleep 1000 & wait
         """;
