@@ -115,6 +115,9 @@ internal sealed class EventStreamEndpoint(LiveContext context)
                     // Flush before waiting.
                     await output.SendAsync(stopping);
                     if (await Task.WhenAny(next, keepAlive) == next) break;
+
+                    // Cancellation also completes the timer.
+                    stopping.ThrowIfCancellationRequested();
                     output.Write(":\n\n"u8);
                     keepAlive = Task.Delay(KeepAliveInterval, time, stopping);
                 }
