@@ -32,6 +32,8 @@ internal sealed class AppCluster(ITestOutputHelper output) : IAsyncDisposable
         Environment["CLI"] = BinaryProcess.BinaryPath;
     }
 
+    public Task<string> OnAsync(string machine, string script) => _pool.OnAsync(machine, script);
+
     public void CutPower(string machine) => _pool.CutPower(machine);
 
     public ValueTask DisposeAsync() => _pool.DisposeAsync();

@@ -25,11 +25,15 @@ public sealed class AppDataTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.DoesNotContain("not backed up", first);
 
         var deploys = DeployTwiceAsync();
-        var pages = new HashSet<string>();
-        await Eventually.BecomesAsync(
-            async () => pages.Add(await _cluster.FetchAsync("/photo")), _ => deploys.IsCompleted);
+        var pages = new List<string>();
+        await Eventually.UntilAsync(async () =>
+        {
+            pages.Add(await _cluster.FetchAsync("/photo"));
+            return deploys.IsCompleted;
+        }, () => "the deploys have not ended");
         await deploys;
-        Assert.Equal(["sun\n"], pages);
+        output.WriteLine(string.Join(", ", pages.CountBy(page => page)));
+        Assert.Equal(["sun\n"], pages.Distinct());
         Assert.Contains("Survives a host: no", await _cluster.RunAsync(0, "app", "status", "-a", "shop"));
 
         await DestroyAndRestoreAsync("--from", "busybox", "--command", Serve);
@@ -39,6 +43,11 @@ public sealed class AppDataTests(ITestOutputHelper output) : IAsyncDisposable
         {
             await _cluster.DeployAsync("--command", Serve);
             Assert.Contains("Rolled back", await _cluster.RunAsync(1, "deploy", "shop", "--command", "exit 1"));
+
+            // The commands do not wait for the exit of the old pods.
+            await Eventually.BecomesAsync(
+                () => _cluster.ShellAsync("kubectl get pods -l controlplane.dev/process=web -o name | wc -l"),
+                count => count == "3\n");
         }
     }
 
@@ -85,6 +94,32 @@ public sealed class AppDataTests(ITestOutputHelper output) : IAsyncDisposable
         await _cluster.ShellAsync("kubectl uncordon machine-1; kubectl delete node machine-2; "
             + "$CLI volume restore shop.volume-data --replace --backup last");
         await UntilPageAsync("/", "ann:True bob:True");
+    }
+
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "apps")]
+    public async Task A_volume_above_its_size_is_reported_until_it_grows_and_is_restored_where_it_fits()
+    {
+        _cluster.Registry.Add("library/busybox", BusyBoxImage.Build());
+        await _cluster.StartAsync(nodeCount: 3);
+        await _cluster.OnAsync("machine-2", "mkdir -p volumes; mount -t tmpfs -o size=2m,mode=700 disk volumes");
+        await _cluster.ShellAsync($"{SetUpBackups}; kubectl cordon machine-2 machine-3");
+        _cluster.Write("Appfile.yaml", "processes: {web: {volumes: {data: {path: /data, size: 1Mi}}}}");
+        await _cluster.DeployAsync("--from", "busybox", "--command",
+            "busybox seq 500000 >/data/rows; exec busybox httpd -f -p $PORT");
+        await _cluster.ShellAsync("$CLI volume backup shop.volume-data --name large");
+        await Eventually.BecomesAsync(IsReportedAsync, isReported => isReported);
+
+        _cluster.Write("Appfile.yaml", "processes: {web: {volumes: {data: {path: /data, size: 9Mi}}}}");
+        await _cluster.DeployAsync("--command", "exec busybox httpd -f -p $PORT");
+        await Eventually.BecomesAsync(IsReportedAsync, isReported => !isReported);
+
+        await _cluster.ShellAsync("kubectl uncordon machine-2 machine-3; kubectl cordon machine-1");
+        Assert.Contains("machine-3", await _cluster.ShellAsync("$CLI volume restore copy --backup large --size 9Mi"));
+
+        async Task<bool> IsReportedAsync() =>
+            (await _cluster.ShellAsync("$CLI doctor || :")).Contains("shop.volume-data has more data than its size");
     }
 
     private async Task DestroyAndRestoreAsync(params string[] flags)
