@@ -177,6 +177,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Accept a Queue whose parent is missing, and let its pods wait for that parent",
         check: "New pods of a queue whose parent was deleted then wait. `status` lists those queues");
 
+    internal static ClusterFeature RestoreSpace { get; } = Add(ProductRelease.V07, "restore-space",
+        "Restore a volume only to a node that has enough free disk space",
+        check: "A restore fails if no node has it. Name a node whose file system compresses files with `--node`");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 
