@@ -31,6 +31,7 @@ internal sealed class DirectoryDatabases(
         }
 
         foreach (var file in snapshot.Names) _snapshotByName[file] = snapshot;
+        missed.OnSnapshot(snapshot.Names.Select(file => $"{path}/{file}"));
         if (!snapshot.TryTake()) missed.Add($"{path}/{name}", "changed");
         return snapshot.Names.Skip(1);
     }

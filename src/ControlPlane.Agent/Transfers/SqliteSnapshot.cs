@@ -50,6 +50,9 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
     /// <summary>The database's name and those of its journals, whether or not they exist.</summary>
     public IEnumerable<string> Names => Suffixes.Select(suffix => name + suffix);
 
+    public static bool IsJournalName(string name) =>
+        Suffixes.Skip(1).Any(suffix => name.EndsWith(suffix, StringComparison.Ordinal));
+
     public static bool IsDatabase(int parent, string name)
     {
         var status = FileSyscalls.StatusOf(parent, name);
@@ -65,7 +68,7 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
     /// <summary>Returns false if the copies are of different moments. They can be archived regardless.</summary>
     public bool TryTake()
     {
-        if (StagedFile.Open(parent, name, staging) is not { } database) return true;
+        if (StagedFile.Open(parent, name, staging) is not { } database) return false;
         _files[name] = database;
 
         // This round does most of the work, so that the locks are held only for a comparison.

@@ -52,9 +52,12 @@ internal sealed class VolumeArchiver
         using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var archiver = new VolumeArchiver(archive, digest, onRead, missed, staging);
         using var content = Own(FileSyscalls.Open(directory, FileSyscalls.PathOnly), ".");
+        var top = (int)content.DangerousGetHandle();
+        using var initial = missed is null ? null
+            : InitialDirectory.Read(top, DepthMax, missed.Budget, () => onRead(0));
         archiver.Add(FileSyscalls.Open(root ?? directory, FileSyscalls.PathOnly), ".", depth: 0);
-        archiver.AddEntries((int)content.DangerousGetHandle(), ".", depth: 0);
-        missed?.AddMoved((int)content.DangerousGetHandle(), DepthMax, () => onRead(0));
+        archiver.AddEntries(top, ".", depth: 0, initial);
+        missed?.AddMoved(top, DepthMax, () => onRead(0));
         archiver._headers.Finish();
         return Convert.ToHexStringLower(digest.GetHashAndReset());
     }
@@ -93,7 +96,9 @@ internal sealed class VolumeArchiver
     }
 
     /// <param name="copy">Has the content of a regular file, if that is not to be read from the descriptor.</param>
-    private void Add(int descriptor, string path, int depth, SafeFileHandle? copy = null)
+    /// <param name="parent">The initial state of the entry's directory.</param>
+    private void Add(
+        int descriptor, string path, int depth, SafeFileHandle? copy = null, InitialDirectory? parent = null)
     {
         using var owned = Own(descriptor, path);
         _onRead(0);
@@ -109,7 +114,7 @@ internal sealed class VolumeArchiver
         }
 
         if (status.IsMountPoint && depth > 0) return;
-        _missed?.OnArchived(status.Inode);
+        _missed?.OnArchived(status);
         var entry = new LayerEntry(LayerEntryKind.File, path)
         {
             Mode = mode & 0xfff,
@@ -137,21 +142,27 @@ internal sealed class VolumeArchiver
                 AddFile(descriptor, entry with { SizeBytes = sizeBytes }, status, copy);
                 break;
             case FileStatus.DirectoryType:
-                AddDirectory(descriptor, entry with { Kind = LayerEntryKind.Directory }, depth);
+                using (var initial = parent?.DetachChild(Path.GetFileName(path), status.Inode))
+                {
+                    AddDirectory(descriptor, entry with { Kind = LayerEntryKind.Directory }, depth, initial);
+                }
+
                 break;
         }
     }
 
-    private void AddDirectory(int descriptor, LayerEntry entry, int depth)
+    private void AddDirectory(int descriptor, LayerEntry entry, int depth, InitialDirectory? initial)
     {
         using var directory = Reopen(descriptor, ref entry);
         Begin(entry);
-        if (depth > 0) AddEntries(descriptor, entry.Name, depth);
+        if (depth > 0) AddEntries(descriptor, entry.Name, depth, initial);
     }
 
-    private void AddEntries(int descriptor, string path, int depth)
+    private void AddEntries(int descriptor, string path, int depth, InitialDirectory? initial)
     {
         var pending = new SortedSet<string>(RecursiveDelete.NamesIn(descriptor), StringComparer.Ordinal);
+        if (initial?.HasLostUnpinned(pending) == true) _missed!.OnVanished($"a file in {path}");
+        pending.UnionWith(initial?.PinnedNames ?? []);
         using var databases = _staging is null || _missed is null ? null
             : new DirectoryDatabases(descriptor, path, _staging, _missed, () => _onRead(0));
         while (pending.Min is { } name)
@@ -161,15 +172,33 @@ internal sealed class VolumeArchiver
             if (databases is not null && databases.TryDetach(name, out var staged))
             {
                 using (staged) AddStaged(descriptor, name, staged, $"{path}/{name}", depth + 1);
-                continue;
+            }
+            else
+            {
+                var inner = FileSyscalls.OpenAt(descriptor, name, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
+                if (inner != -Native.ErrNoSuchFile) Add(inner, $"{path}/{name}", depth + 1, parent: initial);
+                else if (initial is not null) AddVanished(initial, name, $"{path}/{name}", depth + 1);
             }
 
-            var inner = FileSyscalls.OpenAt(descriptor, name, FileSyscalls.PathOnly | FileSyscalls.NoFollow);
-            if (inner == -Native.ErrNoSuchFile) _missed?.OnVanished($"{path}/{name}");
-            else Add(inner, $"{path}/{name}", depth + 1);
+            initial?.Unpin(name);
         }
 
         databases?.Finish();
+    }
+
+    // An entry that was both created and deleted since the start is not missed.
+    private void AddVanished(InitialDirectory parent, string name, string path, int depth)
+    {
+        if (parent.DescriptorOf(name) is not { } pinned)
+        {
+            if (parent.HadUnpinned(name)) _missed!.OnVanished(path);
+            return;
+        }
+
+        // An entry that has moved would be in the archive twice.
+        var status = FileSyscalls.StatusOf(pinned, "");
+        if (status?.LinkCount != 0) _missed!.OnVanished(path, status?.Inode ?? 0);
+        else Add(FileSyscalls.Open($"/proc/self/fd/{pinned}", FileSyscalls.PathOnly), path, depth, parent: parent);
     }
 
     private void AddStaged(int parent, string name, StagedFile? staged, string path, int depth)

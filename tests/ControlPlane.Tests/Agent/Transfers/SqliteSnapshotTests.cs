@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Transfers;
@@ -65,6 +66,54 @@ public sealed class SqliteSnapshotTests : IDisposable
     public Task Twenty_backups_of_200_MiB_are_intact_and_fail_no_write(string mode) =>
         BackUpUnderWritesAsync(mode, reconnects: false, sizeMiB: 200, count: 20);
 
+    // The compaction runs at each step of a backup in turn, unless the backup's locks keep it out.
+    [Theory(Explicit = true)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "backups")]
+    [InlineData("delete", "vacuum")]
+    [InlineData("wal", "vacuum; pragma wal_checkpoint(truncate)")]
+    [InlineData("delete", "pragma incremental_vacuum")]
+    [InlineData("wal", "pragma incremental_vacuum; pragma wal_checkpoint(truncate)")]
+    public async Task A_backup_is_intact_whenever_the_database_is_compacted(string mode, string compaction)
+    {
+        await PythonAsync($"""
+            import sqlite3
+            db = sqlite3.connect('app.db')
+            db.executescript('pragma auto_vacuum=incremental; pragma journal_mode={mode}; create table commits(n); '
+                'create table blobs(n, data); insert into commits values(1)')
+            with db: db.executemany('insert into blobs values(?, randomblob(3900))', [(0,)] * 40 + [(1,)] * 10)
+            with db: db.execute('delete from blobs where n = 0')
+            db.close()
+            """);
+        var script = $"import sqlite3; sqlite3.connect('volume/app.db', timeout=0).executescript('{compaction}')";
+        var stepCount = 1;
+        var shrunkCount = 0;
+        for (var target = 0; target < stepCount; target++)
+        {
+            RecursiveDelete.Delete(_scratch["volume"]);
+            Directory.CreateDirectory(_scratch["volume"]);
+            File.Copy(_scratch["app.db"], _scratch["volume/app.db"]);
+            File.SetLastWriteTimeUtc(_scratch["volume/app.db"], DateTime.UtcNow);
+            var step = 0;
+            BackUp(_ =>
+            {
+                if (step++ != target) return;
+                var start = new ProcessStartInfo("/usr/bin/python3", ["-c", script])
+                {
+                    WorkingDirectory = _scratch.DirectoryPath,
+                    RedirectStandardError = true,
+                };
+                using var python = Process.Start(start)!;
+                Assert.Matches("^$|database is locked", python.StandardError.ReadToEnd());
+            });
+            stepCount = Math.Max(stepCount, step);
+            Assert.Equal("ok 0 1", await PythonAsync(Checker));
+            if (new FileInfo(_scratch["copy/app.db"]).Length < new FileInfo(_scratch["app.db"]).Length) shrunkCount++;
+        }
+
+        Assert.InRange(shrunkCount, 2, stepCount - 1);
+    }
+
     [Theory]
     [InlineData("delete", "app.db-journal")]
     [InlineData("wal", "app.db-wal")]
@@ -123,12 +172,13 @@ public sealed class SqliteSnapshotTests : IDisposable
         await writer.WaitForLineAsync("no write failed");
     }
 
-    private string BackUp()
+    private string BackUp(Action<int>? onRead = null)
     {
         RecursiveDelete.Delete(_scratch["copy"]);
         using var archive = File.Create(_scratch["tar"]);
         var missed = new MissedFiles();
-        var digest = VolumeArchiver.Write(_scratch["volume"], archive, _ => { }, null, missed, _scratch.DirectoryPath);
+        onRead ??= _ => { };
+        var digest = VolumeArchiver.Write(_scratch["volume"], archive, onRead, null, missed, _scratch.DirectoryPath);
         Assert.Null(missed.Summary);
         archive.Position = 0;
         using var writer = new LayerWriter(_scratch["copy"]) { IsVolume = true };

@@ -83,30 +83,39 @@ public sealed class VolumeArchiverTests : IDisposable
     [InlineData("echo x | dd of=journal conv=notrunc; echo more >>journal", "./journal changed")]
     [InlineData("mv new/* cur; rm -r old", "./cur/N moved, ./cur/N moved, ./cur/N moved, and 1 more changed")]
     [InlineData("rm -r old new/1", null)]
-    [InlineData("echo 1 >compacted; rm -r old", "./old vanished")]
-    [InlineData("echo 1 >>cur/0; rm -r old", "./old vanished")]
-    [InlineData("echo more >>journal; rm -r old", "./old vanished")]
     [InlineData("echo more >>journal", null)]
     [InlineData("mv cur/0 new; touch cur/added; echo 2 >next; mv next journal", null)]
     public async Task A_copy_reports_what_it_has_missed(string script, string? expected)
     {
-        await ShellAsync("mkdir -p a/cur a/new a/old; cd a; touch cur/0 new/1 new/2 new/3 new/4 old/1; "
-            + "seq 99999 >journal; touch -d 2000-01-01 journal");
-        var hasRun = false;
-        var digest = Copy(count =>
-        {
-            if (count == 0 || hasRun) return;
-            hasRun = true;
-
-            // Birth times come from a clock that advances in ticks, so wait for the next one.
-            const string Wait = "now=$(date +%s.%N); until touch tick; find tick -newermt @$now | grep .; do :; done";
-            using var shell = Process.Start("sh", ["-ec", $"exec >/dev/null 2>&1; cd $0; {Wait}; cd a; {script}",
-                _scratch.DirectoryPath]);
-            shell.WaitForExit();
-            Assert.Equal(0, shell.ExitCode);
-        });
+        await CopyDuringAsync(script, descriptorCount: 99);
         Assert.Matches($"^{expected?.Replace("N", "[1-4]")}$", _missed ?? "");
-        Assert.Equal(digest, DigestOf("b"));
+    }
+
+    [Theory]
+    [InlineData("cat old/1 >compacted; rm -r old", "./old vanished")]
+    [InlineData("cat old/1 >>cur/0; rm -r old", "./old vanished")]
+    [InlineData("cat old/1 >>cur/0; rm old/1", "a file in ./old vanished")]
+    [InlineData("echo more >>journal; rm -r old", "./old vanished")]
+    [InlineData("cat old/1 >new/compacted; rm -r old", null)]
+    [InlineData("echo commit >db-wal; rm -r old", null)]
+    [InlineData("rm -r old", null)]
+    public async Task A_deleted_file_is_copied_and_else_is_missed_beside_a_lost_write(string script, string? expected)
+    {
+        await CopyDuringAsync(script, descriptorCount: 99);
+        Assert.Null(_missed);
+        Assert.Equal("data\n", File.ReadAllText(_scratch["b/old/1"]));
+
+        await CopyDuringAsync(script, descriptorCount: 0);
+        Assert.Equal(expected, _missed);
+    }
+
+    [Fact]
+    public async Task A_deleted_symlink_is_copied_a_deleted_journal_is_not_and_a_moved_file_only_once()
+    {
+        await CopyDuringAsync("rm link old/app-journal; mv new/1 old/moved; echo 1 >>journal", descriptorCount: 99);
+        Assert.Null(_missed);
+        Assert.Equal("new/2 new/3 new/4 old/1 old/moved\n", await ShellAsync("cd b; echo new/* old/*"));
+        Assert.Equal("../tar", new FileInfo(_scratch["b/link"]).LinkTarget);
     }
 
     [Fact]
@@ -173,11 +182,40 @@ public sealed class VolumeArchiverTests : IDisposable
         Assert.Equal("set system.x on ./f", writer.FirstLoss);
     }
 
-    private string Copy(Action<int> onRead, string subPath = ".", long? capacityBytes = null)
+    private async Task CopyDuringAsync(string script, int descriptorCount)
+    {
+        await ShellAsync("""
+            rm -rf a b; mkdir -p a/cur a/new a/old; cd a; touch cur/0 new/1 new/2 new/3 new/4 old/app-journal
+            echo data >old/1; seq 99999 >journal; printf 'SQLite format 3' >db; truncate -s 512 db
+            touch -d 2000-01-01 journal db; ln -s ../tar link
+            """);
+        var budget = new DescriptorBudget(descriptorCount);
+        var hasRun = false;
+        var digest = Copy(RunOnce, budget: budget);
+        Assert.Equal(digest, DigestOf("b"));
+        Assert.Equal(descriptorCount, Enumerable.Range(0, descriptorCount + 1).Count(_ => budget.TryAcquire()));
+
+        void RunOnce(int count)
+        {
+            // Only "journal" is larger.
+            if (count <= 512 || hasRun) return;
+            hasRun = true;
+
+            // Birth times come from a clock that advances in ticks, so wait for the next one.
+            const string Wait = "now=$(date +%s.%N); until touch tick; find tick -newermt @$now | grep .; do :; done";
+            using var shell = Process.Start("sh", ["-ec", $"exec >/dev/null 2>&1; cd $0; {Wait}; cd a; {script}",
+                _scratch.DirectoryPath]);
+            shell.WaitForExit();
+            Assert.Equal(0, shell.ExitCode);
+        }
+    }
+
+    private string Copy(
+        Action<int> onRead, string subPath = ".", long? capacityBytes = null, DescriptorBudget? budget = null)
     {
         using var archive = File.Create(_scratch["tar"]);
         using var top = VolumeArchiver.OpenBelow(_scratch["a"], subPath);
-        var missed = new MissedFiles();
+        var missed = new MissedFiles { Budget = budget ?? DescriptorBudget.Shared };
         var path = $"/proc/self/fd/{top.DangerousGetHandle()}";
         var digest = VolumeArchiver.Write(path, archive, onRead, _scratch["a"], missed, _scratch.DirectoryPath);
         _missed = missed.Summary;
