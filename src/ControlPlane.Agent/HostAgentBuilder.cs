@@ -175,6 +175,7 @@ internal sealed class HostAgentBuilder(
         // After the recorder, which loads the history that the first forecast reads.
         var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, _data, host.Info.Capacity(),
             options.UsageInterval, options.FreeMinBytes.Memory, () => evictions.Settings, tasks, _time, _logger));
+        runner.OnOomKill = reclaim.JudgeOomKill;
         components.Add(new RevocableReporter(_client, name, reclaim.ReadOffer, tasks, _time, _logger));
         components.Add(evictions);
         components.Add(new StorageLimitMonitor(runner, runtime, _data, _time, tasks) { Results = Results });

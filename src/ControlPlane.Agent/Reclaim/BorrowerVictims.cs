@@ -36,9 +36,19 @@ internal static class BorrowerVictims
             borrowers.Sum(one => one.RequestedMilli) - (2 * freeMilli));
 
     /// <summary>A borrower that has filled its node would do so on every attempt, so its Job must count that.</summary>
-    public static PodInput.Stop EvictionOf(Borrower victim, string cause, ClusterSettings? settings) =>
+    public static PodInput.Stop EvictionOf(Borrower victim, PodInput.Stop revocation, ClusterSettings? settings) =>
         victim.HasFilledNode && settings?.IsEnabled(ClusterFeature.EvictionOrder) == true
-            ? PodInput.Stop.Overuse(victim.UsedBytes) : PodInput.Stop.Revocation(cause);
+            ? PodInput.Stop.Overuse(victim.UsedBytes) : revocation;
+
+    /// <summary>Applies <see cref="EvictionOf"/> to a borrower that the node's OOM killer has chosen.</summary>
+    public static PodInput.Stop OfOomKill(Pod pod, PodInput.Stop kill, long lendableBytesMax, ClusterSettings? settings)
+    {
+        var victim = new Borrower(pod, StartedAt: default, kill.OomPeakBytes ?? 0, IsEvicted: true)
+        {
+            LendableBytesMax = lendableBytesMax,
+        };
+        return EvictionOf(victim, kill, settings);
+    }
 
     private static IEnumerable<Borrower> ByImportance(List<Borrower> borrowers) =>
         borrowers.OrderBy(one => one.Pod.Spec.Priority ?? 0).ThenByDescending(one => one.StartedAt);

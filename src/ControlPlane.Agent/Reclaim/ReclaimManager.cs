@@ -29,8 +29,8 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
 
     private readonly long _totalBytes = HostMemory.TotalBytes();
     private readonly HashSet<string> _evicted = [];
-    private Dictionary<string, long> _lendableBytesMax = [];
-    private long? _lendableBytes;
+    private volatile Dictionary<string, long> _lendableBytesMax = [];
+    private long _lendableBytes;
     private volatile RevocableCapacity? _offer;
     private TaskCompletionSource _eviction = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _round;
@@ -55,6 +55,14 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
         var nextEviction = Volatile.Read(ref _eviction).Task;
         return (nextEviction, _offer);
     }
+
+    /// <summary>Decides whether the pod's Job counts a kill by the node's OOM killer. Thread-safe.</summary>
+    public PodInput.Stop JudgeOomKill(Pod pod, PodInput.Stop kill) =>
+        BorrowerVictims.OfOomKill(pod, kill, LendableBytesMaxOf(pod.Metadata.Uid), settings());
+
+    // The latest forecast also covers a pod that has started since.
+    private long LendableBytesMaxOf(string uid) =>
+        Math.Max(Volatile.Read(ref _lendableBytes), _lendableBytesMax.GetValueOrDefault(uid));
 
     private async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -116,7 +124,8 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
 
         // After a long downtime every pod counts as new for one period. That stops the offer, but evicts nothing.
         var isForecastValid = _round > 2 * NodeForecast.SamplesPerPeriod;
-        _lendableBytes = isForecastValid ? Math.Min(usableBytes, totalBytes - memory.Peak) : usableBytes;
+        var lendableBytes = isForecastValid ? Math.Min(usableBytes, totalBytes - memory.Peak) : usableBytes;
+        Volatile.Write(ref _lendableBytes, lendableBytes);
         if (isForecastValid)
         {
             Evict(BorrowerVictims.ForMemory(borrowers, borrowedBytes + memory.Peak - totalBytes),
@@ -149,12 +158,7 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
     {
         var actors = Live.Where(actor => Reclaiming.IsRevocable(actor.Pod)).ToList();
         _evicted.IntersectWith(actors.Select(actor => actor.Uid));
-        if (_lendableBytes is { } lendable)
-        {
-            _lendableBytesMax = actors.ToDictionary(
-                actor => actor.Uid, actor => Math.Max(lendable, _lendableBytesMax.GetValueOrDefault(actor.Uid)));
-        }
-
+        _lendableBytesMax = actors.ToDictionary(actor => actor.Uid, actor => LendableBytesMaxOf(actor.Uid));
         return actors.ConvertAll(actor => new Borrower(actor.Pod, actor.State!.AcceptedAt, UsedBytes(actor),
             actor.State.IsEvicted || _evicted.Contains(actor.Uid))
         {
@@ -185,7 +189,7 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
             if (runner.Find(victim.Pod.Metadata.Uid) is not { } actor || !_evicted.Add(actor.Uid)) continue;
             Withdraw();
             logger.LogWarning("evicting {Pod} from revocable capacity: {Cause}", actor.Description, cause);
-            var eviction = BorrowerVictims.EvictionOf(victim, cause, settings());
+            var eviction = BorrowerVictims.EvictionOf(victim, PodInput.Stop.Revocation(cause), settings());
             runner.Evict(actor, eviction.Cause, eviction.EvictionMessage);
 
             // Do not wait for a pod worker, all of which may be busy.

@@ -477,10 +477,10 @@ internal sealed class ProcessRuntime : IHostRuntime
     // The kernel was faster than the agent. Unless the borrower exceeded its own limit, that is an eviction too.
     private static void ReportIfRevoked(PodInput end, string stem, Action<PodInput> report)
     {
-        if (end is PodInput.Exited { Reason: "OOMKilled" }
+        if (end is PodInput.Exited { Reason: "OOMKilled" } exit
             && RunCgroups.Of(stem) is { IsRevocable: true, Memory.HasHitLimit: false })
         {
-            report(PodInput.Stop.Revocation("the node ran out of memory, and the kernel's OOM killer chose this pod"));
+            report(PodInput.Stop.OomKill(exit));
         }
     }
 

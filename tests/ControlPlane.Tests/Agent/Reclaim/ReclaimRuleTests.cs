@@ -182,7 +182,7 @@ public sealed class ReclaimRuleTests
     [InlineData(6000, 10_000, true, false)]
     [InlineData(1000, 1000, true, false)]
     [InlineData(9500, 0, true, false)]
-    public void An_eviction_counts_only_if_the_borrower_has_filled_its_node(
+    public void An_eviction_or_an_OOM_kill_counts_only_if_the_borrower_has_filled_its_node(
         long usedBytes, long lendableBytes, bool isEnabled, bool counts)
     {
         var victim = new Borrower(PodOf("a", Revocable), default, usedBytes, IsEvicted: false)
@@ -190,10 +190,14 @@ public sealed class ReclaimRuleTests
             LendableBytesMax = lendableBytes,
         };
         var switches = new Dictionary<string, string> { ["eviction-order"] = isEnabled ? "true" : "false" };
+        var settings = new ClusterSettings(switches);
+        var exit = new PodInput.Exited(0, 0, 137, default, "OOMKilled") { Usage = new(TimeSpan.Zero, usedBytes) };
 
-        var eviction = BorrowerVictims.EvictionOf(victim, "low memory", new ClusterSettings(switches));
+        var eviction = BorrowerVictims.EvictionOf(victim, PodInput.Stop.Revocation("low memory"), settings);
+        var kill = BorrowerVictims.OfOomKill(victim.Pod, PodInput.Stop.OomKill(exit), lendableBytes, settings);
 
         Assert.Equal(counts, eviction.EvictionMessage!.EndsWith("raise its memory request.", StringComparison.Ordinal));
+        Assert.Equal(counts, kill.EvictionMessage!.EndsWith("raise its memory request.", StringComparison.Ordinal));
     }
 
     [Theory]
