@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;

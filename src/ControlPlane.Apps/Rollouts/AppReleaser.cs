@@ -193,10 +193,15 @@ internal sealed class AppReleaser(ReleaseContext context)
         var target = (await Store.ReleasesAsync(stop)).Find(release => release.Number == wanted)
             ?? throw new UserException($"{Store.Name} has no release v{wanted}; see `controlplane app releases`");
         var present = await Store.ConfigAsync(null, stop);
-        var config = keepsConfig ? present : await Store.ConfigAsync(target.Version.ConfigSecret, stop);
+
+        // Whoever keeps the config may have deleted the earlier one, so it is read only if it matters.
+        var needsEarlier = !keepsConfig || target.Version.Settings.Build.Config.Count > 0;
+        var earlier = needsEarlier ? await Store.ConfigAsync(target.Version.ConfigSecret, stop) : present;
+        var config = keepsConfig ? present : earlier;
+        var version = BuiltInConfig.Mark(target.Version, earlier, config);
 
         // The release process is skipped, because what a later one did to the data is never undone.
-        var request = new ReleaseRequest(target.Version, config, $"Roll back to v{wanted}", Migrates: false);
+        var request = new ReleaseRequest(version, config, $"Roll back to v{wanted}", Migrates: false);
         var current = await Store.CurrentAsync(stop);
         request = DatabaseCarryOver.ForRollback(request, current.Version, present);
 
@@ -208,6 +213,7 @@ internal sealed class AppReleaser(ReleaseContext context)
                 + "`controlplane app rollback --keep-config` keeps the current config");
         }
 
+        context.Error.WriteLines(BuiltInConfig.WarningsOf(version));
         return request;
     }
 

@@ -3,7 +3,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Versions;
 
-namespace ControlPlane.Apps.Operations;
+namespace ControlPlane.Apps.Rollouts;
 
 /// <summary>Tracks the variables of <c>build.config</c> that have changed since the image was built. Pure.</summary>
 internal static class BuiltInConfig
