@@ -24,7 +24,11 @@ internal static class ApiSockets
         var socket = new ClientWebSocket();
         socket.Options.KeepAliveInterval = TimeSpan.FromSeconds(15);
         configure(socket.Options);
-        if (config.BearerToken is { } token) socket.Options.SetRequestHeader("Authorization", $"Bearer {token()}");
+        if (config.BearerToken?.Invoke() is { Length: > 0 } token)
+        {
+            socket.Options.SetRequestHeader("Authorization", $"Bearer {token}");
+        }
+
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         deadline.CancelAfter(connectTimeout + UpgradeTimeout);
         try

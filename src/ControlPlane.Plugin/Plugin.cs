@@ -37,7 +37,10 @@ public static class Plugin
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
         try
         {
-            var config = KubeConfig.Load(kubeconfig).Resolve(context);
+            var file = KubeConfig.Load(kubeconfig);
+            var config = PluginWatchdog.IsHosted
+                ? file.Resolve(context)
+                : file.ResolveForUser(context, new ExecOptions(HasTerminal: !Console.IsInputRedirected, stop.Token));
             var assembly = Assembly.GetEntryAssembly()!;
             using var connection = new ApiConnection(config with { UserAgent = assembly.GetName().Name! })
             {

@@ -54,6 +54,9 @@ public sealed record ClientConfig
     /// <summary>The <c>User-Agent</c> header.</summary>
     public string UserAgent { get; init; } = "controlplane";
 
+    /// <summary>The source of the token and the certificate if that is an exec plug-in, and otherwise null.</summary>
+    internal ExecCredentials? Exec { get; private init; }
+
     /// <summary>Creates a configuration from server addresses and a token, as a joining agent does.</summary>
     /// <param name="servers">One or more URLs, separated by commas.</param>
     /// <exception cref="KubeConfigException">An address is invalid.</exception>
@@ -65,6 +68,14 @@ public sealed record ClientConfig
             CertificateAuthorities = authorities ?? [],
             Source = "--server",
         };
+
+    /// <summary>Runs the plug-in now, because only its result shows whether TLS needs a certificate.</summary>
+    internal ClientConfig With(ExecCredentials exec) => this with
+    {
+        Exec = exec,
+        BearerToken = () => exec.Get().Token,
+        ClientCertificate = exec.Get().Certificate is { } first ? () => exec.Get().Certificate ?? first : null,
+    };
 
     internal static ImmutableArray<Uri> ParseServers(string servers, string source)
     {

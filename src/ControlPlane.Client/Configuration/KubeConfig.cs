@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
@@ -24,6 +25,9 @@ public sealed class KubeConfig
 
     private KubeConfig(ImmutableArray<(string, JsonObject)> files) => _files = files;
 
+    // Whether the file was found above the working directory, and not named by the user.
+    private bool IsDiscovered { get; init; }
+
     /// <summary>The name of the current context, or "" if none is set.</summary>
     public string CurrentContext =>
         _files.Select(file => file.Document.Text("current-context")).FirstOrDefault(name => name.Length > 0) ?? "";
@@ -46,9 +50,7 @@ public sealed class KubeConfig
     public static IReadOnlyList<string> PathsFor(string? explicitPath)
     {
         if (!string.IsNullOrEmpty(explicitPath)) return [explicitPath];
-        var listed = Environment.GetEnvironmentVariable("KUBECONFIG")?.Split(
-            Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
-            ?? [];
+        var listed = ListedPaths();
         if (listed.Length > 0) return listed;
         for (var directory = new DirectoryInfo(
             Directory.GetCurrentDirectory()); directory is not null; directory = directory.Parent)
@@ -57,7 +59,7 @@ public sealed class KubeConfig
             if (File.Exists(near)) return [near];
         }
 
-        return [Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".kube", "config")];
+        return [HomePath()];
     }
 
     /// <summary>Loads the effective kubeconfig.</summary>
@@ -75,7 +77,11 @@ public sealed class KubeConfig
                     + " `export KUBECONFIG=...` to use it; or pass --kubeconfig FILE");
         }
 
-        return new([.. found.Select(path => (path, Parse(ReadFile(path), path)))]);
+        var isNamed = !string.IsNullOrEmpty(explicitPath) || ListedPaths().Length > 0;
+        return new([.. found.Select(path => (path, Parse(ReadFile(path), path)))])
+        {
+            IsDiscovered = !isNamed && found[0] != HomePath(),
+        };
     }
 
     /// <summary>Parses a kubeconfig from a string.</summary>
@@ -83,10 +89,24 @@ public sealed class KubeConfig
     public static KubeConfig FromText(string yaml, string file) =>
         new([(file, Parse(Encoding.UTF8.GetBytes(yaml), file))]);
 
-    /// <summary>Returns the client configuration for a context.</summary>
+    /// <summary>Returns the client configuration for a context. It never runs an exec plug-in.</summary>
     /// <param name="context">The context's name, or null for the current one.</param>
     /// <exception cref="KubeConfigException">A referenced entry or file is missing or unreadable.</exception>
-    public ClientConfig Resolve(string? context = null)
+    public ClientConfig Resolve(string? context = null) => ResolveContext(context, null);
+
+    /// <summary>
+    /// Like <see cref="Resolve"/>, but runs the user's exec plug-in. Only for a user's own client: a daemon must not
+    /// run a program that a file names.
+    /// </summary>
+    internal ClientConfig ResolveForUser(string? context, ExecOptions options) => ResolveContext(context, options);
+
+    private static string[] ListedPaths() => (Environment.GetEnvironmentVariable("KUBECONFIG") ?? "")
+        .Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries);
+
+    private static string HomePath() =>
+        Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".kube", "config");
+
+    private ClientConfig ResolveContext(string? context, ExecOptions? options)
     {
         var name = string.IsNullOrEmpty(context) ? CurrentContext : context;
         var where = string.Join(", ", _files.Select(file => file.File));
@@ -115,7 +135,7 @@ public sealed class KubeConfig
 
         if (user is not null) RejectUnsupported(user.Value.File, userName, user.Value.Body);
         var @namespace = found.Body.Text("namespace");
-        return new()
+        var config = new ClientConfig
         {
             Servers = ServersOf(cluster.File, clusterName, cluster.Body),
             CertificateAuthorities = AuthoritiesOf(cluster.File, clusterName, cluster.Body),
@@ -130,6 +150,32 @@ public sealed class KubeConfig
             Namespace = @namespace.Length > 0 ? @namespace : "default",
             Source = $"context \"{name}\" in {found.File}",
         };
+
+        // As in kubectl, a token or a certificate takes precedence.
+        if (user?.Body["exec"] is not JsonObject exec || config.BearerToken is not null
+            || config.ClientCertificate is not null)
+        {
+            return config;
+        }
+
+        RequireExecAllowed(user.Value.File, userName, options);
+        var plugin = new ExecPlugin(user.Value.File, userName, exec);
+        var program = plugin.ProgramFor(cluster.Body, config, options.HasTerminal);
+        return config.With(new ExecCredentials(() => plugin.Run(program, options.Stop), options.Time));
+    }
+
+    private void RequireExecAllowed(string file, string user, [NotNull] ExecOptions? options)
+    {
+        if (options is null)
+        {
+            throw new KubeConfigException($"{file}: user \"{user}\" authenticates with exec, which only client commands"
+                + " run; use a client certificate or a token");
+        }
+
+        // The file may have come with a cloned repository.
+        if (!IsDiscovered) return;
+        throw new KubeConfigException($"{file}: user \"{user}\" runs a program with exec, and this file was only found"
+            + " near the working directory; if you trust it, name it with --kubeconfig or KUBECONFIG");
     }
 
     private static JsonObject Parse(byte[] utf8, string file)
@@ -221,10 +267,10 @@ public sealed class KubeConfig
         {
             var isEmpty = value is null or JsonArray { Count: 0 } || value.ToString().Length == 0;
             if (isEmpty || (field == "as-user-extra" && value is JsonObject { Count: 0 })) continue;
-            if (field is "exec" or "auth-provider" or "username" or "password")
+            if (field is "auth-provider" or "username" or "password")
             {
                 throw new KubeConfigException($"{file}: user \"{name}\" authenticates with {field}, which this"
-                + " program does not support; use a client certificate or a token");
+                + " program does not support; use a client certificate, a token or exec");
             }
 
             if (field is "as" or "as-uid" or "as-groups" or "as-user-extra")
@@ -250,16 +296,7 @@ public sealed class KubeConfig
 
         try
         {
-            var pair = X509Certificate2.CreateFromPem(certificate, key);
-            if (!OperatingSystem.IsWindows()) return pair;
-
-            // Schannel cannot use an ephemeral key. An import stores the key in a file, which disposal deletes.
-            using (pair)
-            {
-                var stored = X509CertificateLoader.LoadPkcs12(pair.Export(X509ContentType.Pkcs12), null);
-                AppDomain.CurrentDomain.ProcessExit += (_, _) => stored.Dispose();
-                return stored;
-            }
+            return ClientKeyPair.FromPem(certificate, key);
         }
         catch (CryptographicException error)
         {

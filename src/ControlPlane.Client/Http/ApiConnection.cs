@@ -63,6 +63,7 @@ public sealed class ApiConnection : IDisposable
         _hasOwnHandlers = handler is null;
         _http = new(handler ?? NewHandler(config, ConnectTimeout));
         _slowHttp = new(handler ?? NewHandler(config, SlowConnectTimeout), disposeHandler: handler is null);
+        if (config.Exec is { } exec) exec.CertificateChanged += Reconnect;
     }
 
     /// <summary>Called with a progress message when a request waits or fails over.</summary>
@@ -137,8 +138,10 @@ public sealed class ApiConnection : IDisposable
         CancellationToken cancellationToken = default)
     {
         var isRead = method == HttpMethod.Get;
+        var hasRenewed = false;
         for (var attempt = 1; ; attempt++)
         {
+            var credential = _config.Exec?.Get();
             var (response, server, failures) = await SendToAnyServerAsync(
                 method, to => NewRequest(method, to, pathAndQuery, body, contentType, accept), cancellationToken);
             attempt += failures;
@@ -157,6 +160,13 @@ public sealed class ApiConnection : IDisposable
                 var rejection = StatusBody.Parse(
                     response.StatusCode, response.ReasonPhrase,
                     await response.Content.ReadAsByteArrayAsync(cancellationToken));
+                // A 401 means that the server has not applied the request.
+                if (response.StatusCode == HttpStatusCode.Unauthorized && credential is not null && !hasRenewed)
+                {
+                    hasRenewed = true;
+                    if (_config.Exec!.TryReplace(credential)) continue;
+                }
+
                 var isBusy = response.StatusCode is HttpStatusCode.ServiceUnavailable or HttpStatusCode.TooManyRequests;
                 var retryAfter = RetryAfter(response, rejection);
                 // A write is safe to retry only with Retry-After, which means that the server did not apply it.
@@ -239,6 +249,7 @@ public sealed class ApiConnection : IDisposable
 
     public void Dispose()
     {
+        if (_config.Exec is { } exec) exec.CertificateChanged -= Reconnect;
         foreach (var unused in _replaced) unused.Dispose();
         _slowHttp.Dispose();
         _http.Dispose();

@@ -1,7 +1,6 @@
 using ControlPlane.Client.Http;
 using ControlPlane.Images.Layers;
 using ControlPlane.Images.Registries;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Publishing;
 
@@ -13,7 +12,7 @@ public sealed class ImagePublisher : IDisposable
 {
     private readonly HttpMessageInvoker _http;
     private readonly RegistryClient _registries;
-    private readonly DockerKeyring _keyring = new();
+    private readonly DockerLogins _logins;
     private readonly PullProgress _downloads = new();
     private readonly HashSet<ContentDigest> _remoteLayers = [];
     private readonly List<FileStream> _files = [];
@@ -23,18 +22,9 @@ public sealed class ImagePublisher : IDisposable
     /// <param name="dockerConfig">The file with the logins of other registries. It need not exist.</param>
     public ImagePublisher(ApiConnection cluster, RegistryAddresses addresses, string dockerConfig)
     {
+        _logins = new(dockerConfig) { OnWarning = cluster.OnWarning };
         _http = new(new ClusterRegistryHandler(cluster) { ReusesConnections = true });
         _registries = new(_http, addresses, TimeProvider.System) { LoginFile = dockerConfig };
-        if (!File.Exists(dockerConfig)) return;
-        try
-        {
-            var logins = BoundedInput.ReadBytes(dockerConfig);
-            _keyring.Add(new Dictionary<string, byte[]> { [".dockerconfigjson"] = logins });
-        }
-        catch (InvalidDataException malformed)
-        {
-            throw new IOException($"fix or remove {dockerConfig}: {malformed.InnerException?.Message}", malformed);
-        }
     }
 
     /// <summary>The UID that owns the files of the layers that are packed next.</summary>
@@ -86,7 +76,7 @@ public sealed class ImagePublisher : IDisposable
         ExplainAsync($"cannot read the image {name}", async () =>
         {
             var failures = new List<RegistryException>();
-            foreach (var repository in _registries.Open(name, LoginFor(name), _downloads))
+            foreach (var repository in _registries.Open(name, _logins.Find(name), _downloads))
             {
                 try
                 {
@@ -122,7 +112,8 @@ public sealed class ImagePublisher : IDisposable
     public Task<long> PushAsync(PreparedImage image, ImageReference target, CancellationToken cancellationToken) =>
         ExplainAsync("cannot push", async () =>
         {
-            var writer = new RepositoryWriter(_registries.OpenForPush(target, LoginFor(target)), TimeProvider.System);
+            var session = _registries.OpenForPush(target, _logins.Find(target));
+            var writer = new RepositoryWriter(session, TimeProvider.System);
             var missing = new List<BlobSource>();
             foreach (var blob in image.Blobs)
             {
@@ -172,8 +163,6 @@ public sealed class ImagePublisher : IDisposable
             _ => "+gzip",
         };
     }
-
-    private RegistryLogin? LoginFor(ImageReference name) => _keyring.Lookup(name) is [var first, ..] ? first : null;
 
     private FileStream Own(FileStream file)
     {

@@ -48,7 +48,8 @@ internal sealed class ClusterOptions
         var timeout = _requestTimeout.Find(parsed);
         if (timeout is { Ticks: 0 } or { TotalDays: > 30 }) timeout = Timeout.InfiniteTimeSpan;
         var file = KubeConfig.Load(parsed.GetValue(_kubeconfig));
-        var cache = new ServerCache(file.Resolve(parsed.GetValue(_context)));
+        var exec = new ExecOptions(HasTerminal: !Console.IsInputRedirected);
+        var cache = new ServerCache(file.ResolveForUser(parsed.GetValue(_context), exec));
         var cluster = new Cluster(cache.Apply() with { UserAgent = $"controlplane/{Product.Version}" },
             parsed.GetValue(_namespace), terminal, file.ContextOf, timeout);
         cluster.TrackServers(cache);

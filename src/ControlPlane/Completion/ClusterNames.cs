@@ -74,7 +74,8 @@ internal sealed class ClusterNames(ParseResult parsed, CancellationToken stop)
         deadline.CancelAfter(Timeout);
         try
         {
-            var config = new ServerCache(LoadKubeConfig().Resolve(ValueOf("--context"))).Apply();
+            var exec = new ExecOptions(HasTerminal: false, deadline.Token);
+            var config = new ServerCache(LoadKubeConfig().ResolveForUser(ValueOf("--context"), exec)).Apply();
             var silent = new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null);
             using var cluster = new Cluster(config, ValueOf("--namespace"), silent);
             return [.. await read(cluster, deadline.Token)];

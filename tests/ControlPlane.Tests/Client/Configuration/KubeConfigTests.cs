@@ -46,7 +46,7 @@ public sealed class KubeConfigTests
         + " {server: a, certificate-authority-data: '!'}}]\n", "certificate-authority-data is not base64")]
     [InlineData("current-context: x\ncontexts: [{name: x, context: {cluster: c, user: u}}]\nclusters: [{name: c,"
         + " cluster: {server: a}}]\nusers: [{name: u, user: {exec: {}}}]\n",
-        "authenticates with exec, which this program does not support")]
+        "authenticates with exec, which only client commands run")]
     [InlineData("current-context: x\ncontexts: [{name: x, context: {cluster: c, user: u}}]\nclusters: [{name: c,"
         + " cluster: {server: a}}]\nusers: [{name: u, user: {client-key-data: YQ==}}]\n", "has client-key but no client-certificate")]
     [InlineData("a: b: c\n", "kubeconfig file:1:5: not valid YAML")]
