@@ -82,7 +82,8 @@ internal sealed class PluginInstance
         var revision = _archive.Current;
         // Before anything that can fail, so that no write skips admission and no earlier right remains.
         var account = revision.Declaration is null ? null
-            : await PluginGrants.ApplyAsync(_context.Client, name, revision.Declaration, cancellationToken);
+            : await PluginGrants.ApplyAsync(
+                _context.Client, name, revision.Declaration, revision.NamespaceRights, cancellationToken);
         await using var sandbox = account is not null && PluginSandbox.CanSwitchUser
             ? await PluginSandbox.CreateForNewUserAsync(name)
             : await PluginSandbox.CreateAsync(Path.Combine(_options.Directory, name));
@@ -158,7 +159,8 @@ internal sealed class PluginInstance
 
             // A broken webhook can reject or delay these writes, and that must not let the token expire.
             await TryAsync("account", async () => account = await PluginGrants.ApplyAsync(
-                _context.Client, _archive.Name, _archive.Current.Declaration!, cancellationToken), LogLevel.Warning);
+                _context.Client, _archive.Name, _archive.Current.Declaration!, _archive.Current.NamespaceRights,
+                cancellationToken), LogLevel.Warning);
 
             // Not the monotonic clock: the token expires by this wall clock, also when it steps.
             var now = _context.Time.GetUtcNow();

@@ -11,6 +11,9 @@ internal sealed record PluginRevision(string Version, int ChunkCount)
     /// <summary>Holds the heap limit in bytes. Earlier releases preserve a variable, but not a new field.</summary>
     public const string HeapLimitVariable = "CONTROLPLANE_PLUGIN_HEAP_LIMIT";
 
+    /// <summary>Holds <see cref="NamespaceRights"/>. Unlike the declaration, it is not the plug-in's output.</summary>
+    public const string NamespaceRightsVariable = "CONTROLPLANE_PLUGIN_NAMESPACE_RIGHTS";
+
     /// <summary>Enough for the objects of a large cluster, and stops a leak long before it affects the host.</summary>
     public const long HeapLimitDefaultBytes = 256L << 20;
 
@@ -23,12 +26,17 @@ internal sealed record PluginRevision(string Version, int ChunkCount)
     /// <summary>Null if release 0.2 or earlier added it. It then runs as an administrator.</summary>
     public PluginDeclaration? Declaration { get; init; }
 
-    /// <summary>The environment variables from <c>plugin add --env</c>, and <see cref="HeapLimitVariable"/>.</summary>
+    /// <summary>The environment variables from <c>plugin add --env</c>, and the two above.</summary>
     public ImmutableSortedDictionary<string, string> Variables { get; init; } =
         ImmutableSortedDictionary<string, string>.Empty;
 
     /// <summary>The names that were set with <c>--env</c>.</summary>
-    public IEnumerable<string> VariableNames => Variables.Keys.Where(name => name != HeapLimitVariable);
+    public IEnumerable<string> VariableNames =>
+        Variables.Keys.Where(name => name is not (HeapLimitVariable or NamespaceRightsVariable));
+
+    public NamespaceRights NamespaceRights => Variables.TryGetValue(NamespaceRightsVariable, out var text)
+        ? NamespaceRights.Parse(text)
+        : NamespaceRights.None;
 
     public long HeapLimitBytes =>
         long.TryParse(Variables.GetValueOrDefault(HeapLimitVariable), out var bytes) ? bytes : HeapLimitDefaultBytes;

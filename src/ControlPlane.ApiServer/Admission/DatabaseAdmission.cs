@@ -23,24 +23,6 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
 {
     private const string OwnGroup = "controlplane.dev", Pin = RecoveryTarget.NamespaceUidAnnotation;
 
-    private static readonly string[] Writing = ["get", "create", "update", "delete"];
-
-    // The rows of pods and ConfigMaps include the rules of Patroni's Role.
-    private static readonly (string Group, string Resource, string? Subresource, string[] Verbs)[] Permissions =
-    [
-        ("apps", "statefulsets", null, Writing),
-        ("", "persistentvolumeclaims", null, Writing),
-        ("", "secrets", null, Writing),
-        ("", "services", null, Writing),
-        ("networking.k8s.io", "networkpolicies", null, Writing),
-        ("", "serviceaccounts", null, Writing),
-        ("policy", "poddisruptionbudgets", null, Writing),
-        ("", "configmaps", null, [.. Writing, "list", "watch", "patch"]),
-        ("", "pods", null, [.. Writing, "list", "watch", "patch"]),
-        ("", "pods", "exec", ["create"]),
-        (OwnGroup, "volumebackups", null, ["create"]),
-    ];
-
     public override bool Handles(in AdmissionTarget target) => (target.Resource.Group, target.Resource.Plural) switch
     {
         (OwnGroup, "databaseservers") => true,
@@ -142,9 +124,9 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
     private void AuthorizeRestore(AdmissionRequest request, JsonObject source)
     {
         var team = NamespaceOf(request, source);
-        var caller = request.Caller;
-        authorizer.Require(caller, new("create", OwnGroup, "volumerestores", null, request.Namespace, null, ""));
-        authorizer.Require(caller, new("get", OwnGroup, "volumebackups", "data", team, source.Text("backup"), ""));
+        var restore = new AccessRequest("create", OwnGroup, "volumerestores", null, request.Namespace, null, "");
+        var read = new AccessRequest("get", OwnGroup, "volumebackups", "data", team, source.Text("backup"), "");
+        authorizer.RequireAll(request.Caller, [restore, read]);
     }
 
     // On another engine's files, the server would start empty.
@@ -169,17 +151,8 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         throw ApiErrors.BadRequest($"spec.{field}.backup: \"{name}\" is not a backup of a {kind} database; {remedy}");
     }
 
-    private void RequirePermissions(AdmissionRequest request)
-    {
-        foreach (var (group, resource, subresource, verbs) in Permissions)
-        {
-            foreach (var verb in verbs)
-            {
-                var access = new AccessRequest(verb, group, resource, subresource, request.Namespace, null, "");
-                authorizer.Require(request.Caller, access);
-            }
-        }
-    }
+    private void RequirePermissions(AdmissionRequest request) => authorizer.RequireAll(
+        request.Caller, DelegatedRights.Database.SelectMany(right => right.RequestsIn(request.Namespace)));
 
     // A member does not start on a volume that was replaced behind Patroni's back.
     private static void CheckRestore(AdmissionRequest request)

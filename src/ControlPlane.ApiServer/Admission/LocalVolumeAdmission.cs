@@ -113,15 +113,15 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
     {
         var backupNamespace = spec.Text("backupNamespace") is [_, ..] other ? other : request.Namespace;
         var source = spec.Text("file") != "" ? null : backupNamespace;
-        authorizer.Require(request.Caller,
-            new("get", request.Resource.Group, "volumebackups", "data", source, spec.TextOrNull("backup"), ""));
-        foreach (var verb in spec.Flag("replace") == true ? (string[])["create", "delete"] : ["create"])
+        var claim = AccessRequest.For("create", PersistentVolumeClaim.Resource, request.Namespace, spec.Text("claim"));
+        List<AccessRequest> needed =
+            [new("get", request.Resource.Group, "volumebackups", "data", source, spec.TextOrNull("backup"), ""), claim];
+        if (spec.Flag("replace") == true)
         {
-            authorizer.Require(request.Caller,
-                AccessRequest.For(verb, PersistentVolumeClaim.Resource, request.Namespace, spec.Text("claim")));
+            needed.Add(claim with { Verb = "delete" });
+            needed.Add(AccessRequest.For("delete", Pod.Resource, request.Namespace, null));
         }
 
-        if (spec.Flag("replace") != true) return;
-        authorizer.Require(request.Caller, AccessRequest.For("delete", Pod.Resource, request.Namespace, null));
+        authorizer.RequireAll(request.Caller, needed);
     }
 }

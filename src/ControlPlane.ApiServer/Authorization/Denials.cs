@@ -13,12 +13,28 @@ public static partial class Denials
         if (!authorizer.Allows(caller, request)) throw Of(caller, request);
     }
 
+    /// <summary>Requires <see cref="DelegatedRights"/>. The error names all that are missing.</summary>
+    /// <exception cref="ApiException">As for <see cref="Require"/>.</exception>
+    internal static void RequireAll(this IAuthorizer authorizer, Caller caller, IEnumerable<AccessRequest> requests)
+    {
+        var missing = requests.Where(request => !authorizer.Allows(caller, request)).ToList();
+        if (missing is not [var first, ..]) return;
+        var pluginRemedy = PluginUser.RemedyForDelegated(caller, missing);
+        if (missing.Count == 1) throw Of(caller, first, pluginRemedy ?? RemedyFor(caller, first));
+        var rights = missing.GroupBy(TargetOf, request => request.Verb)
+            .Select(verbs => $"{verbs.Key} ({string.Join(", ", verbs)})");
+        var remedy = pluginRemedy ?? "; an administrator can grant them with a Role, or bind the ClusterRole edit";
+        throw Of(caller, first, $"; in all, this write lacks the rights on {string.Join(", ", rights)}{remedy}");
+    }
+
     /// <summary>Returns the error for a request that was denied.</summary>
-    public static ApiException Of(Caller caller, in AccessRequest request)
+    public static ApiException Of(Caller caller, in AccessRequest request) =>
+        Of(caller, request, RemedyFor(caller, request));
+
+    private static ApiException Of(Caller caller, in AccessRequest request, string remedy)
     {
         if (caller.IsAnonymous) return ApiErrors.Unauthorized();
         var who = $"User \"{caller.Name}\" cannot {request.Verb}";
-        var remedy = RemedyFor(caller, request);
         if (!request.IsResource) return ApiErrors.ForbiddenPath($"{who} path \"{request.Path}\"{remedy}");
         var subject = request.Name is null ? QualifiedName(request) : $"{QualifiedName(request)} \"{request.Name}\"";
         var scope = request.Namespace is null ? "at the cluster scope" : $"in the namespace \"{request.Namespace}\"";
@@ -43,7 +59,7 @@ public static partial class Denials
         var target = request.IsResource ? $"{request.ResourcePath}-{request.Name}" : request.Path;
         var name = NotInName().Replace($"{caller.Name}-{request.Verb}-{target}", "-").Trim('-');
         var what = !request.IsResource ? $"--non-resource-url={Quote(request.Path)}"
-            : $"--resource={Quote(QualifiedName(request) + (request.Subresource is { } part ? $"/{part}" : ""))}"
+            : $"--resource={Quote(TargetOf(request))}"
                 + (request.Name is null ? "" : $" --resource-name={Quote(request.Name)}");
         var subject = ServiceAccountUser.Parse(caller.Name) is var (@namespace, account)
             ? $"--serviceaccount={@namespace}:{account}"
@@ -51,6 +67,9 @@ public static partial class Denials
         return $"; an administrator can grant it with: kubectl create {kind} {name}{scope} --verb={Quote(request.Verb)}"
             + $" {what} && kubectl create {kind}binding {name}{scope} --{kind}={name} {subject}";
     }
+
+    private static string TargetOf(AccessRequest request) =>
+        request.Subresource is { } part ? $"{QualifiedName(request)}/{part}" : QualifiedName(request);
 
     private static string QualifiedName(in AccessRequest request) =>
         request.Group.Length == 0 ? request.Resource : $"{request.Resource}.{request.Group}";

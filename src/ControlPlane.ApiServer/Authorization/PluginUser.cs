@@ -8,6 +8,21 @@ internal static class PluginUser
 {
     private const string Prefix = "system:serviceaccount:kube-system:plugin.";
 
+    // The kinds whose type in a plug-in has the suffix Resource.
+    private static readonly string[] SuffixedKinds =
+        ["PodTemplate", "IPAddress", "DatabaseServer", "QueueUsage", "VolumeBackup", "VolumeMove", "VolumeRestore"];
+
+    /// <summary>Returns the name of a built-in kind's type in a plug-in.</summary>
+    public static string TypeOf(string kind) => SuffixedKinds.Contains(kind) ? $"{kind}Resource" : kind;
+
+    /// <summary>Returns the flags that bind missing <see cref="DelegatedRights"/>, or null if none do.</summary>
+    public static string? RemedyForDelegated(Caller caller, List<AccessRequest> missing)
+    {
+        if (PluginOf(caller) is not { } plugin || missing.Exists(request => request.Namespace is null)) return null;
+        var flags = missing.Select(request => $"--allow-in {request.Namespace}").Distinct();
+        return $"; an administrator can add plug-in {plugin} again with {string.Join(' ', flags)}";
+    }
+
     /// <summary>Returns the name of the plug-in that a caller is, or null.</summary>
     public static string? PluginOf(Caller caller) =>
         caller.Name.StartsWith(Prefix, StringComparison.Ordinal) ? caller.Name[Prefix.Length..] : null;
@@ -27,7 +42,7 @@ internal static class PluginUser
             .FirstOrDefault(resource => resource.Group == request.Group && resource.Plural == request.Resource);
         var call = builtIn is null
             ? $".{method}<T>(), where T is the record of {request.Resource}.{request.Group},"
-            : $".{method}<{builtIn.Kind.Kind}>()";
+            : $".{method}<{TypeOf(builtIn.Kind.Kind)}>()";
         return $"; add {call} to the Interest of plug-in {plugin} and run controlplane plugin add again";
     }
 }

@@ -134,6 +134,7 @@ internal static class PluginCommand
             HelpName = "NAME=VALUE",
         };
         var dryRun = new Option<bool>("--dry-run") { Description = "Build it and print its rights, but store nothing" };
+        var allowIn = PluginNamespaces.NewOption();
         var heapLimit = HeapLimitOption();
         var force = PluginActivation.ForceOption();
         var wait = PluginActivation.WaitOption();
@@ -141,13 +142,15 @@ internal static class PluginCommand
             "add", "Build a plug-in and run it on the leader, replacing any previous version.", """
             controlplane plugin add website.cs
             controlplane plugin add ./tickets --env TICKET_URL=https://tickets.example.com
-            """) { file, variables, heapLimit, dryRun, force, wait };
+            controlplane plugin add tenant.cs --allow-in shop
+            """) { file, variables, allowIn, heapLimit, dryRun, force, wait };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             var build = PluginBuild.For(parsed.GetValue(file)!);
             var name = build.Name;
             var environment = ParseVariables(parsed.GetValue(variables) ?? []);
+            var namespaces = PluginNamespaces.Parse(parsed.GetValue(allowIn) ?? []);
             var heapLimitBytes = ParseHeapLimit(parsed.GetValue(heapLimit));
             using var cluster = parsed.GetValue(dryRun) ? null : options.Connect(parsed, terminal);
             var directory = Directory.CreateTempSubdirectory("controlplane-plugin-").FullName;
@@ -155,9 +158,12 @@ internal static class PluginCommand
             {
                 var declaration = await ProgressIndicator.ShowAsync(
                     terminal, $"building {build.Source}", build.RunAsync(directory, environment, cancellationToken));
-                PluginDescription.PrintRights(terminal.Out, name, declaration);
+                var rights = PluginNamespaces.RightsOf(declaration, namespaces);
+                PluginDescription.PrintRights(terminal.Out, name, declaration, rights);
+                var archive = cluster is null ? null : await PluginLookup.FindAsync(cluster, name, cancellationToken);
+                var earlier = archive?.Current;
+                PluginNamespaces.Warn(terminal, rights, earlier?.NamespaceRights);
                 if (cluster is null) return ExitCode.Success;
-                var earlier = (await PluginLookup.FindAsync(cluster, name, cancellationToken))?.Current;
                 var activation = new PluginActivation(cluster, terminal, name, parsed.GetValue(wait));
                 await activation.CheckAsync(declaration, parsed.GetValue(force), cancellationToken);
                 var uploaded = await PluginArchive.UploadAsync(cluster.Client, name, directory, cancellationToken);
@@ -165,17 +171,12 @@ internal static class PluginCommand
                 {
                     Added = Timestamps.Format(TimeProvider.System.GetUtcNow()),
                     Declaration = declaration,
-                    Variables = WithHeapLimit(environment, heapLimitBytes ?? earlier?.HeapLimitBytes),
+                    Variables = WithSettings(environment, heapLimitBytes ?? earlier?.HeapLimitBytes, rights),
                 }, cancellationToken);
                 terminal.Out.WriteLine(revision is null ? $"{name} is unchanged"
                     : $"{name} added as revision {revision.Number}; check its status with: controlplane plugin list");
                 if (earlier is not null) WarnOfDroppedVariables(terminal, name, earlier, environment.Keys);
-                if (await PluginObjects.AllowViewingAsync(cluster.Client, name, declaration, cancellationToken)
-                    is { } role)
-                {
-                    terminal.Out.WriteLine($"the role view can read its kinds, through the ClusterRole {role}");
-                }
-
+                await AllowViewingAsync(cluster, terminal, name, declaration, cancellationToken);
                 await activation.WaitAsync(cancellationToken);
             }
             finally
@@ -186,6 +187,13 @@ internal static class PluginCommand
             return ExitCode.Success;
         });
         return command;
+    }
+
+    private static async Task AllowViewingAsync(
+        Cluster cluster, Terminal terminal, string name, PluginDeclaration declaration, CancellationToken stop)
+    {
+        if (await PluginObjects.AllowViewingAsync(cluster.Client, name, declaration, stop) is not { } role) return;
+        terminal.Out.WriteLine($"the role view can read its kinds, through the ClusterRole {role}");
     }
 
     private static void WarnOfDroppedVariables(
@@ -211,10 +219,13 @@ internal static class PluginCommand
             : throw new InputException($"--heap-limit: \"{text}\" is invalid: write a size from 64Mi to 64Gi");
     }
 
-    private static ImmutableSortedDictionary<string, string> WithHeapLimit(
-        ImmutableSortedDictionary<string, string> variables, long? limitBytes) =>
-        limitBytes is null or PluginRevision.HeapLimitDefaultBytes ? variables
-            : variables.SetItem(PluginRevision.HeapLimitVariable, $"{limitBytes}");
+    private static ImmutableSortedDictionary<string, string> WithSettings(
+        ImmutableSortedDictionary<string, string> variables, long? heapLimitBytes, NamespaceRights rights)
+    {
+        if (!rights.IsEmpty) variables = variables.SetItem(PluginRevision.NamespaceRightsVariable, rights.Format());
+        return heapLimitBytes is null or PluginRevision.HeapLimitDefaultBytes ? variables
+            : variables.SetItem(PluginRevision.HeapLimitVariable, $"{heapLimitBytes}");
+    }
 
     private static ImmutableSortedDictionary<string, string> ParseVariables(string[] assignments)
     {
@@ -287,7 +298,7 @@ internal static class PluginCommand
             }
 
             var activated = await activation.ActivateAsync(target, cancellationToken);
-            PluginDescription.PrintRights(terminal.Out, archive.Name, target.Declaration);
+            PluginDescription.PrintRights(terminal.Out, archive.Name, target.Declaration, target.NamespaceRights);
             terminal.Out.WriteLine(activated is null ? $"{archive.Name} already runs revision {target.Number}"
                 : $"{archive.Name} rolled back to revision {target.Number}, which is now revision {activated.Number}");
             await activation.WaitAsync(cancellationToken);

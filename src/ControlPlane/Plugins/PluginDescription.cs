@@ -47,7 +47,7 @@ internal static class PluginDescription
         // Only the names, because values may be credentials.
         Field("Environment", string.Join(", ", current.VariableNames));
         output.WriteLine();
-        PrintRights(output, archive.Name, current.Declaration);
+        PrintRights(output, archive.Name, current.Declaration, current.NamespaceRights);
         output.WriteLine();
         new TablePrinter(output).Print(
         [
@@ -76,13 +76,7 @@ internal static class PluginDescription
     public static JsonObject ToJson(PluginArchive archive, PluginState? state, List<string> keptChildren)
     {
         var current = archive.Current;
-        var rights = current.Declaration?.RulesFor(archive.Name).Select(rule => new JsonObject
-        {
-            ["group"] = rule.Group,
-            ["resource"] = rule.Resource,
-            ["verbs"] = JsonOutput.ArrayOf(rule.Verbs),
-            ["names"] = JsonOutput.ArrayOf(rule.Names),
-        });
+        var rights = current.Declaration?.RulesFor(archive.Name).Select(ToJson);
         var revisions = archive.Revisions.Select(revision => new JsonObject
         {
             ["number"] = revision.Number,
@@ -109,6 +103,8 @@ internal static class PluginDescription
             ["environment"] = JsonOutput.ArrayOf(current.VariableNames),
             ["rights"] = rights is null ? null : new JsonArray([.. rights]),
             ["revisions"] = new JsonArray([.. revisions]),
+            ["namespaces"] = JsonOutput.ArrayOf(current.NamespaceRights.Namespaces),
+            ["namespaceRights"] = new JsonArray([.. current.NamespaceRights.Rules.Select(ToJson)]),
         };
         foreach (var list in KindLists.Select(name => name.ToLowerInvariant()))
         {
@@ -119,7 +115,8 @@ internal static class PluginDescription
     }
 
     /// <param name="declaration">Null for a revision that an earlier release added.</param>
-    public static void PrintRights(TerminalWriter output, string plugin, PluginDeclaration? declaration)
+    public static void PrintRights(
+        TerminalWriter output, string plugin, PluginDeclaration? declaration, NamespaceRights rights)
     {
         if (declaration is null)
         {
@@ -130,9 +127,25 @@ internal static class PluginDescription
 
         var account = PluginGrants.KeyOf(ServiceAccount.Resource, plugin);
         output.WriteLine($"Rights of its ServiceAccount {account.Namespace}/{account.Name}, in all namespaces:");
+        PrintRules(output, declaration.RulesFor(plugin));
+        if (!rights.IsEmpty)
+        {
+            output.WriteLine($"For its databases and restores, only in {string.Join(", ", rights.Namespaces)}:");
+            PrintRules(output, rights.Rules);
+        }
+
+        if (declaration.NamesIn("validates").ToList() is [_, ..] admitted)
+        {
+            output.WriteLine(
+                $"It admits {string.Join(", ", admitted)}. While it is down, they cannot be created or changed.");
+        }
+    }
+
+    private static void PrintRules(TerminalWriter output, IEnumerable<PluginRule> rules)
+    {
         new TablePrinter(output).Print(
         [
-            .. declaration.RulesFor(plugin).GroupBy(rule => (rule.Group, Name: rule.Resource.Split('/')[0]))
+            .. rules.GroupBy(rule => (rule.Group, Name: rule.Resource.Split('/')[0]))
                 .SelectMany(resource => resource.Select(rule => (string[])
                 [
                     $"  {$"{resource.Key.Name}.{rule.Group}".TrimEnd('.')}"
@@ -141,10 +154,13 @@ internal static class PluginDescription
                         + (rule.Names.IsEmpty ? "" : $" (only {string.Join(", ", rule.Names)})"),
                 ])),
         ]);
-        if (declaration.NamesIn("validates").ToList() is [_, ..] admitted)
-        {
-            output.WriteLine(
-                $"It admits {string.Join(", ", admitted)}. While it is down, they cannot be created or changed.");
-        }
     }
+
+    private static JsonObject ToJson(PluginRule rule) => new()
+    {
+        ["group"] = rule.Group,
+        ["resource"] = rule.Resource,
+        ["verbs"] = JsonOutput.ArrayOf(rule.Verbs),
+        ["names"] = JsonOutput.ArrayOf(rule.Names),
+    };
 }

@@ -127,7 +127,8 @@ public sealed class PluginGrantsTests(ServerFixture server) : IClassFixture<Serv
         var declaration = (JsonObject)JsonNode.Parse(RbacSetup.Json(
             $"defines: [{name}s.test.dev], reconciles: {own}, validates: {own}, "
             + "owns: [{group: '', resource: configmaps}], watches: [{group: '', resource: services}]"))!;
-        var account = await PluginGrants.ApplyAsync(server.Host.Client, name, new(declaration), default);
+        var account = await PluginGrants.ApplyAsync(
+            server.Host.Client, name, new(declaration), NamespaceRights.None, default);
         return server.Client(server.Host.Tokens.IssueFor(account, TimeSpan.FromHours(1)));
     }
 }

@@ -1,0 +1,51 @@
+namespace ControlPlane.ApiServer.Authorization;
+
+/// <summary>Verbs on a resource within one namespace.</summary>
+public sealed record DelegatedRight(string Group, string Resource, string? Subresource, IReadOnlyList<string> Verbs)
+{
+    internal IEnumerable<AccessRequest> RequestsIn(string? @namespace) =>
+        Verbs.Select(verb => new AccessRequest(verb, Group, Resource, Subresource, @namespace, null, ""));
+}
+
+/// <summary>
+/// What a controller does on behalf of an object's writer, who must therefore be allowed to do it too. Admission
+/// requires these rights, and <c>plugin add</c> binds them.
+/// </summary>
+public static class DelegatedRights
+{
+    private const string OwnGroup = "controlplane.dev";
+
+    private static readonly string[] Writing = ["get", "create", "update", "delete"];
+
+    private static readonly DelegatedRight ReadBackup = new(OwnGroup, "volumebackups", "data", ["get"]);
+
+    /// <summary>For any write of a DatabaseServer. Pods and ConfigMaps include the rules of Patroni's Role.</summary>
+    internal static IReadOnlyList<DelegatedRight> Database { get; } =
+    [
+        new("apps", "statefulsets", null, Writing),
+        new("", "persistentvolumeclaims", null, Writing),
+        new("", "secrets", null, Writing),
+        new("", "services", null, Writing),
+        new("networking.k8s.io", "networkpolicies", null, Writing),
+        new("", "serviceaccounts", null, Writing),
+        new("policy", "poddisruptionbudgets", null, Writing),
+        new("", "configmaps", null, [.. Writing, "list", "watch", "patch"]),
+        new("", "pods", null, [.. Writing, "list", "watch", "patch"]),
+        new("", "pods", "exec", ["create"]),
+        new(OwnGroup, "volumebackups", null, ["create"]),
+    ];
+
+    /// <summary>Returns all that a write of a kind can require, whichever fields it sets.</summary>
+    /// <param name="resource">Such as <c>databaseservers.controlplane.dev</c>.</param>
+    public static IReadOnlyList<DelegatedRight> Of(string resource) => resource switch
+    {
+        $"databaseservers.{OwnGroup}" => [.. Database, new(OwnGroup, "volumerestores", null, ["create"]), ReadBackup],
+        $"volumerestores.{OwnGroup}" =>
+        [
+            ReadBackup,
+            new("", "persistentvolumeclaims", null, ["create", "delete"]),
+            new("", "pods", null, ["delete"]),
+        ],
+        _ => [],
+    };
+}
