@@ -10,14 +10,18 @@ namespace ControlPlane.Cli;
 /// </remarks>
 internal static class ForegroundJob
 {
-    /// <summary>
-    /// Returns whether this process, or the sudo that started it, leads its terminal's foreground process group.
-    /// Windows has no such groups, and runs scripts inside the shell, so there it returns false.
-    /// </summary>
-    public static bool IsLedByThisProcess()
+    /// <summary>Returns whether a user typed this command. Standard input and error must be the terminal.</summary>
+    public static bool IsTyped()
     {
-        if (OperatingSystem.IsWindows()) return false;
+        if (!OperatingSystem.IsWindows()) return IsLedByThisProcess();
+        if (Environment.GetCommandLineArgs() is not [_, var firstArgument, ..]) return false;
+        var program = Path.GetFileNameWithoutExtension(Environment.ProcessPath) ?? "controlplane";
+        return WindowsConsole.Read().ShowsTyped(program, firstArgument);
+    }
 
+    // Whether this process, or the sudo that started it, leads its terminal's foreground process group.
+    private static bool IsLedByThisProcess()
+    {
         // Without use_pty, sudo remains the leader. With it, every command leads a group on a new terminal, even a
         // script's, and its parent is a second sudo process. In both cases, only the outermost sudo shows who ran it.
         ProcessStatus? sudo = null;

@@ -65,7 +65,7 @@ internal sealed class Terminal(TextWriter @out,
         {
             IsOutRedirected = Console.IsOutputRedirected,
             IsOutOfProcess = true,
-            CanPrompt = !Console.IsInputRedirected && !Console.IsErrorRedirected && ForegroundJob.IsLedByThisProcess(),
+            CanPrompt = !Console.IsInputRedirected && !Console.IsErrorRedirected && ForegroundJob.IsTyped(),
             // A Windows console would read UTF-8 in its own code page.
             OpenOutStream = isWindows && !Console.IsOutputRedirected ? null : Console.OpenStandardOutput,
         };

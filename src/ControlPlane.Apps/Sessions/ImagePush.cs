@@ -18,19 +18,16 @@ internal static class ImagePush
             : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".docker"),
         "config.json");
 
-    /// <summary>
-    /// Returns a publisher for this host's architecture, or for the server's if this host cannot be a node: an arm64
-    /// Mac often deploys to amd64.
-    /// </summary>
+    /// <summary>Returns a publisher for the server's architecture: an arm64 laptop often deploys to amd64.</summary>
     public static async Task<ImagePublisher> NewPublisherAsync(
         Cluster cluster, RegistryAddresses registries, Terminal terminal, CancellationToken stop)
     {
-        var version = terminal.IsLinux ? null
-            : JsonNode.Parse(await cluster.Connection.FetchAsync(HttpMethod.Get, "/version", cancellationToken: stop));
-        return new(cluster.Connection, registries, DockerConfig)
-        {
-            Target = version.Text("platform").Split('/') is [var os, var cpu] ? new(os, cpu) : ImagePlatform.OfHost,
-        };
+        var version = await cluster.Connection.FetchAsync(HttpMethod.Get, "/version", cancellationToken: stop);
+        var architecture = JsonNode.Parse(version).Text("platform").Split('/')[^1];
+
+        // The lowest level of amd64 that an image has is chosen. Only a node knows whether it can run that.
+        var target = new ImagePlatform("linux", architecture, architecture == "amd64" ? "v4" : null);
+        return new(cluster.Connection, registries, DockerConfig) { Target = target };
     }
 
     /// <summary>Pushes with a progress bar, and prints the result.</summary>
