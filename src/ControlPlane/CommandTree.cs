@@ -210,6 +210,7 @@ internal static class CommandTree
         new("Other",
         [
             CompletionCommand.Create(terminal),
+            SchemaCommand.Create(terminal),
             VersionCommand.Create(terminal),
         ]),
     ];

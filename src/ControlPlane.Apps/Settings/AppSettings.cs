@@ -16,7 +16,7 @@ internal sealed record AppSettings(JsonObject Document)
     /// <summary>The key of <see cref="DirectoryName"/>, which a user cannot set.</summary>
     public const string DirectoryKey = "directory";
 
-    private static readonly SettingRule[] Rules =
+    public static readonly SettingRule[] Rules =
     [
         new("name", value => AppName.IsValid(value.Text()), AppName.Rule),
         SettingRule.Text("from"),

@@ -21,19 +21,19 @@ internal static partial class Appfile
             throw new UserException($"Appfile.yml is not read; rename it to {FileName}");
         }
 
-        var settings = AppSettings.Validate(Parse(directory), [.. processes]);
+        var settings = WithLine(directory, root => AppSettings.Validate(root, [.. processes]));
         RailsDatabases.AddTo(settings, directory);
         return settings.Name is null ? settings : settings.WithDirectoryName(Path.GetFileName(directory));
     }
 
     /// <summary>Returns the field <c>name</c>, or null. Other fields may be invalid.</summary>
     /// <exception cref="UserException">The file is not YAML, or the name is invalid.</exception>
-    public static string? ReadName(string directory)
+    public static string? ReadName(string directory) => WithLine(directory, root =>
     {
-        var name = Parse(directory).At("name");
+        var name = root.At("name");
         if (name is null) return null;
         return AppName.IsValid(name.Text()) ? name.Text() : throw SettingRule.Invalid("name", name, AppName.Rule);
-    }
+    });
 
     /// <summary>Returns the files that look like the settings, if a directory lacks the real file.</summary>
     public static List<string> MisspelledFilesIn(string directory)
@@ -43,13 +43,27 @@ internal static partial class Appfile
         return [.. names.Where(name => Lookalike().IsMatch(name))];
     }
 
-    private static JsonNode Parse(string directory)
+    // Reads the file's content, and adds the line to the error of a field.
+    private static T WithLine<T>(string directory, Func<JsonNode, T> read)
+    {
+        var document = Parse(directory);
+        try
+        {
+            return read(document?.Root.DeepClone() ?? new JsonObject());
+        }
+        catch (UserException error) when (document?.Locate(SettingRule.FieldOf(error) ?? "") is { } place)
+        {
+            throw new UserException($"{error.Summary} (line {place.Line})");
+        }
+    }
+
+    private static ManifestDocument? Parse(string directory)
     {
         var path = Path.Combine(directory, FileName);
-        if (!File.Exists(path)) return new JsonObject();
+        if (!File.Exists(path)) return null;
         var documents = YamlDocuments.Read(LineFile.ReadBytes(path), FileName);
         if (documents.Count > 1) throw new UserException($"{FileName} has several documents; merge them");
-        return documents.Count == 0 ? new JsonObject() : documents[0].Root.DeepClone();
+        return documents.Count == 0 ? null : documents[0];
     }
 
     [GeneratedRegex(@"^appfile(\.(ya?ml|json))?\z", RegexOptions.IgnoreCase)]

@@ -9,7 +9,7 @@ internal sealed record BuildSettings(JsonObject? Document)
 {
     public const string Section = "build";
 
-    private static readonly SettingRule[] Rules =
+    public static readonly SettingRule[] Rules =
     [
         SettingRule.Text("command"),
         SettingRule.Text("dockerfile"),

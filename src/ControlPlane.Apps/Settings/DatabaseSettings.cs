@@ -30,9 +30,9 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
         new("variable", value => VariableName().IsMatch(value.Text()), "a variable name such as DATABASE_URL"),
     ];
 
-    private static readonly SettingRule[] RedisRules = [.. Rules, SettingRule.Text("server")];
+    public static readonly SettingRule[] RedisRules = [.. Rules, SettingRule.Text("server")];
 
-    private static readonly SettingRule[] PostgresRules =
+    public static readonly SettingRule[] PostgresRules =
     [
         .. Rules,
         new("extensions", value => AreNames(value, DatabaseSyntax.ExtensionProblem),

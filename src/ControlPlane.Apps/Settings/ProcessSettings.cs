@@ -16,11 +16,11 @@ internal sealed record ProcessSettings(JsonObject? Document)
     private static readonly SettingRule[] JobRules =
         [SettingRule.Cpu("cpu"), SettingRule.Bytes("memory"), SettingRule.Mapping("volumes")];
 
-    private static readonly SettingRule[] ReleaseRules = [.. JobRules, SettingRule.Timeout("timeout")];
+    public static readonly SettingRule[] ReleaseRules = [.. JobRules, SettingRule.Timeout("timeout")];
 
-    private static readonly SettingRule[] WorkerRules = [.. JobRules, SettingRule.Count("replicas")];
+    public static readonly SettingRule[] WorkerRules = [.. JobRules, SettingRule.Count("replicas")];
 
-    private static readonly SettingRule[] WebRules =
+    public static readonly SettingRule[] WebRules =
     [
         .. WorkerRules,
         new("health", value => value.Text().StartsWith('/') || value.Flag() == false,

@@ -12,7 +12,7 @@ internal sealed record ScheduleSettings(string Name, JsonNode? Document)
     // With the app's name, it must fit the 52 characters of a CronJob's.
     private const int NameLengthMax = 19;
 
-    private static readonly SettingRule[] Rules =
+    public static readonly SettingRule[] Rules =
     [
         new("schedule", SettingRule.IsCron, SettingRule.CronExpected),
         SettingRule.Text("command"),

@@ -15,28 +15,48 @@ internal sealed record SettingRule(string Key, Func<JsonNode, bool> Accepts, str
     public const string CronExpected = "a cron expression such as \"0 3 * * *\"";
     public const string PathExpected = "a path that starts with /";
 
+    private const string FieldKey = "field";
+
+    /// <summary>The value's JSON Schema, which may accept more than <see cref="Accepts"/>.</summary>
+    public string Schema { get; init; } = "{}";
+
     /// <summary>For a value that the caller validates.</summary>
     public static SettingRule Any(string key) => new(key, _ => true, "");
 
     public static SettingRule Mapping(string key) => new(key, value => value is JsonObject, "a mapping");
 
-    public static SettingRule Text(string key) => new(key, value => value.TextOrNull() is not null, "a string");
+    public static SettingRule Text(string key) =>
+        new(key, value => value.TextOrNull() is not null, "a string") { Schema = SettingSchemas.Text };
 
     public static SettingRule Count(string key) =>
-        new(key, value => value.Number() is >= 0 and <= int.MaxValue, "an integer of 0 or more");
+        new(key, value => value.Number() is >= 0 and <= int.MaxValue, "an integer of 0 or more")
+        {
+            Schema = SettingSchemas.Count,
+        };
 
     public static SettingRule Names(string key) =>
-        new(key, value => value is JsonArray list && list.All(item => item.Text().Length > 0), "a list of names");
+        new(key, value => value is JsonArray list && list.All(item => item.Text().Length > 0), "a list of names")
+        {
+            Schema = SettingSchemas.Names,
+        };
 
-    public static SettingRule Cpu(string key) => new(key, IsCpu, "a quantity such as 250m");
+    public static SettingRule Cpu(string key) =>
+        new(key, IsCpu, "a quantity such as 250m") { Schema = SettingSchemas.Quantity };
 
-    public static SettingRule Bytes(string key) => new(key, IsBytes, BytesExpected);
+    public static SettingRule Bytes(string key) =>
+        new(key, IsBytes, BytesExpected) { Schema = SettingSchemas.Quantity };
 
     public static SettingRule Backup(string key) =>
-        new(key, value => value.Flag() == false || IsCron(value), $"{CronExpected}, or false");
+        new(key, value => value.Flag() == false || IsCron(value), $"{CronExpected}, or false")
+        {
+            Schema = SettingSchemas.TextOrFalse,
+        };
 
     public static SettingRule Timeout(string key) =>
-        new(key, value => TimeoutSecondsOf(value) is not null, "a duration from 1s to 720h, such as 2h");
+        new(key, value => TimeoutSecondsOf(value) is not null, "a duration from 1s to 720h, such as 2h")
+        {
+            Schema = SettingSchemas.Text,
+        };
 
     /// <summary>Returns null unless the value satisfies <see cref="Timeout"/>.</summary>
     public static long? TimeoutSecondsOf(JsonNode? value) =>
@@ -59,15 +79,20 @@ internal sealed record SettingRule(string Key, Func<JsonNode, bool> Accepts, str
         {
             var rule = rules.FirstOrDefault(one => one.Key == key)
                 ?? throw Error($"{prefix}{Excerpt.Of(key, 60)} is unknown; "
-                    + $"use one of: {string.Join(", ", rules.Select(one => one.Key))}");
+                    + $"use one of: {string.Join(", ", rules.Select(one => one.Key))}", prefix + key);
             if (value is not null && !rule.Accepts(value)) throw Invalid(prefix + key, value, rule.Expected);
         }
     }
 
     public static UserException Invalid(string path, JsonNode? value, string expected) =>
-        Error($"{path} is {Excerpt.Of(Fields.Show(value), 60)}; it must be {expected}");
+        Error($"{path} is {Excerpt.Of(Fields.Show(value), 60)}; it must be {expected}", path);
 
-    public static UserException Error(string message) => new($"{Appfile.FileName}: {message}");
+    /// <param name="field">The path whose line <see cref="Appfile.Read"/> adds to the message.</param>
+    public static UserException Error(string message, string? field = null) =>
+        new($"{Appfile.FileName}: {message}") { Data = { [FieldKey] = field } };
+
+    /// <summary>Returns the field that was passed to <see cref="Error"/>, or null.</summary>
+    public static string? FieldOf(UserException error) => error.Data[FieldKey] as string;
 
     private static bool IsCpu(JsonNode value) =>
         Quantity.TryParse(value.ToString(), out var cores) && cores >= Quantity.Zero;

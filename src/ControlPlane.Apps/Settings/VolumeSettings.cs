@@ -8,7 +8,7 @@ namespace ControlPlane.Apps.Settings;
 /// <summary>An entry of a process's <c>volumes</c>. Processes that use the same name share the claim.</summary>
 internal sealed record VolumeSettings(string Name, JsonNode? Document)
 {
-    private static readonly SettingRule[] Rules =
+    public static readonly SettingRule[] Rules =
     [
         new("path", value => value.Text().StartsWith('/'), SettingRule.PathExpected),
         SettingRule.Bytes("size"),

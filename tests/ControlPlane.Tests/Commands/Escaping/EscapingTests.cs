@@ -73,7 +73,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "dev", "setup", "server", "agent", "ingress-proxy", "init", "install", "uninstall", "completion", "simulate",
         "tour", "plugin new", "plugin unpack", "plugin add", "plugin run", "image load", "image list", "image prune",
         "backup keygen", "backup list", "backup restore", "snapshot inspect", "snapshot restore",
-        "member force-new-cluster", "app remote",
+        "member force-new-cluster", "app remote", "schema",
     ];
 
     public static TheoryData<string> ObjectCommands => [.. PrintObjects, .. FollowObjects];
