@@ -21,9 +21,10 @@ internal sealed class AppCluster(ITestOutputHelper output) : IAsyncDisposable
     /// <summary>Further variables for the commands.</summary>
     public Dictionary<string, string> Environment { get; } = [];
 
-    public async Task StartAsync(int nodeCount = 1)
+    /// <param name="kind">The type of the hosts, as defined in <c>machine.sh</c>.</param>
+    public async Task StartAsync(int nodeCount = 1, string kind = "usual")
     {
-        await _pool.StartAsync([.. Enumerable.Repeat("usual", nodeCount)]);
+        await _pool.StartAsync([.. Enumerable.Repeat(kind, nodeCount)]);
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, Scratch);
         await kubectl.OkAsync("label", "node", "machine-1", "controlplane.dev/ingress=true");
         var mirror = $"http://{RegistryAddress}";

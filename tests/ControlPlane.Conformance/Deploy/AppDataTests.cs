@@ -21,8 +21,6 @@ public sealed class AppDataTests(ITestOutputHelper output) : IAsyncDisposable
         _cluster.Write("Appfile.yaml", "processes: {web: {replicas: 3, volumes: {uploads: {path: /uploads}}}}");
         const string Serve = "busybox httpd -f -p $PORT -h /uploads";
         var first = await _cluster.DeployAsync("--from", "busybox", "--command", $"echo sun >/uploads/photo; {Serve}");
-        Assert.Matches("Survives a host: no, because .*the volume uploads is on one node", first);
-        Assert.DoesNotContain("not backed up", first);
 
         var deploys = DeployTwiceAsync();
         var pages = new List<string>();
@@ -33,10 +31,18 @@ public sealed class AppDataTests(ITestOutputHelper output) : IAsyncDisposable
         }, () => "the deploys have not ended");
         await deploys;
         output.WriteLine(string.Join(", ", pages.CountBy(page => page)));
-        Assert.Equal(["sun\n"], pages.Distinct());
-        Assert.Contains("Survives a host: no", await _cluster.RunAsync(0, "app", "status", "-a", "shop"));
+        var status = await _cluster.RunAsync(0, "app", "status", "-a", "shop");
+        var claim = await _cluster.ShellAsync("kubectl get pvc -o jsonpath={..metadata.annotations}");
+        var destroyed = await DestroyAsync();
+        Assert.Multiple(
+            () => Assert.Equal(["sun\n"], pages.Distinct()),
+            () => Assert.Matches("Survives a host: no, because .*the volume uploads is on one node", first),
+            () => Assert.Contains("Survives a host: no", status),
+            () => Assert.DoesNotContain("not backed up", first),
+            () => Assert.Contains("0 3 * * *", claim),
+            () => Assert.Contains("Backed up shop.volume-uploads", destroyed));
 
-        await DestroyAndRestoreAsync("--from", "busybox", "--command", Serve);
+        await RestoreAsync(destroyed, "--from", "busybox", "--command", Serve);
         await UntilPageAsync("/photo", "sun\n");
 
         async Task DeployTwiceAsync()
@@ -86,7 +92,7 @@ public sealed class AppDataTests(ITestOutputHelper output) : IAsyncDisposable
         await _cluster.RunAsync(0, "app", "config", "set", "-a", "shop", "A=1");
         Assert.Equal("ann:True bob:True", await _cluster.FetchAsync("/?add=bob"));
 
-        await DestroyAndRestoreAsync();
+        await RestoreAsync(await DestroyAsync());
         await UntilPageAsync("/", "ann:True bob:True");
 
         await _cluster.ShellAsync("$CLI volume backup shop.volume-data --name last");
@@ -122,9 +128,10 @@ public sealed class AppDataTests(ITestOutputHelper output) : IAsyncDisposable
             (await _cluster.ShellAsync("$CLI doctor || :")).Contains("shop.volume-data has more data than its size");
     }
 
-    private async Task DestroyAndRestoreAsync(params string[] flags)
+    private Task<string> DestroyAsync() => _cluster.RunAsync(0, "app", "destroy", "-a", "shop", "--confirm", "shop");
+
+    private async Task RestoreAsync(string destroyed, params string[] flags)
     {
-        var destroyed = await _cluster.RunAsync(0, "app", "destroy", "-a", "shop", "--confirm", "shop");
         var restore = Regex.Match(destroyed, "deploy the app, and run: controlplane (.*)").Groups[1].Value;
         await _cluster.DeployAsync(flags);
         await _cluster.RunAsync(0, restore.Split(' '));
