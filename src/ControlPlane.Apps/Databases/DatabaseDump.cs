@@ -52,7 +52,7 @@ internal sealed partial record DatabaseDump(FileStream Content, string Format) :
         content.Position = 0;
         if (head is []) throw new UserException($"{path} is empty; export the data again");
         if (head is [0x1f, 0x8b, ..]) throw new UserException($"{path} is compressed; run gunzip on it first");
-        var isSnapshot = head.AsSpan().StartsWith("REDIS"u8);
+        var isSnapshot = head.AsSpan().StartsWith("REDIS"u8) || head.AsSpan().StartsWith("VALKEY"u8);
         if (isSnapshot != (engine == DatabaseEngine.Redis))
         {
             throw new UserException($"{path} is not a dump of {engine.Name}; see `controlplane app db import -h`");

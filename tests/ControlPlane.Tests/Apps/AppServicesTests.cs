@@ -205,6 +205,7 @@ public sealed class AppServicesTests : IDisposable
     [InlineData("SET row_security = off;\nDROP DATABASE app;\n", "without --create")]
     [InlineData("\\connect app\ncreate table a ();", "without --create")]
     [InlineData("REDIS0010", "is not a dump of postgres")]
+    [InlineData("VALKEY080", "is not a dump of postgres")]
     [InlineData("--\n-- PostgreSQL database dump\n--\ncreate table a ();", "is truncated")]
     [InlineData("--\n-- PostgreSQL database cluster dump\n", "is from pg_dumpall")]
     public void A_dump_that_would_lose_data_is_rejected(string content, string message)

@@ -47,7 +47,8 @@ internal sealed class AppCommand(Terminal terminal)
         Logs(),
         Run(),
         Promote(),
-        new DatabaseCommand(terminal, (command, handle) => DefineWithExitCode(command, handle, waits: true)).Build(),
+        new DatabaseCommand(terminal, (command, handle) =>
+            DefineWithExitCode(command, handle, waits: true, DatabaseCommand.AppOf)).Build(),
         Remote(),
         Credential(),
         Prune(),
@@ -269,8 +270,10 @@ internal sealed class AppCommand(Terminal terminal)
             return ExitCode.Success;
         }, waits);
 
+    /// <param name="appOf">Given the value of <c>--app</c>, returns the app that the arguments name.</param>
     private Command DefineWithExitCode(
-        Command command, Func<AppSession, ParseResult, CancellationToken, Task<int>> handle, bool waits)
+        Command command, Func<AppSession, ParseResult, CancellationToken, Task<int>> handle, bool waits,
+        Func<ParseResult, string?, string?>? appOf = null)
     {
         var app = new Option<string?>("--app", "-a")
         {
@@ -286,8 +289,9 @@ internal sealed class AppCommand(Terminal terminal)
             var limit = waits ? timeout.Get(parsed) : TimeSpan.Zero;
             if (waits && limit <= TimeSpan.Zero) throw new InputException("--timeout must be positive, such as 10m");
             using var cluster = options.Connect(parsed, terminal);
+            var given = appOf is null ? parsed.GetValue(app) : appOf(parsed, parsed.GetValue(app));
             var name = await AppNameResolver.ForAppCommandAsync(
-                parsed.GetValue(app), Environment.CurrentDirectory, cluster.Client, cluster.Namespace, stop);
+                given, Environment.CurrentDirectory, cluster.Client, cluster.Namespace, stop);
             var store = new AppStore(cluster.Client, cluster.Namespace, name);
             return await handle(new(cluster, store, terminal, limit), parsed, stop);
         });

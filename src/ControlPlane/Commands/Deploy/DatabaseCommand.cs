@@ -18,7 +18,23 @@ namespace ControlPlane.Commands.Deploy;
 internal sealed class DatabaseCommand(
     Terminal terminal, Func<Command, Func<AppSession, ParseResult, CancellationToken, Task<int>>, Command> define)
 {
-    private readonly Argument<string> _engine = new("DATABASE") { Description = "postgres or redis" };
+    private const string DatabaseArgument = "DATABASE";
+
+    private readonly Argument<string> _engine = new(DatabaseArgument)
+    {
+        Description = "postgres, redis, or the name of a DatabaseServer",
+    };
+
+    /// <summary>Returns the app whose database a command names, as in <c>orders-postgres</c>.</summary>
+    /// <param name="given">The value of <c>--app</c>, which is returned if the command names only an engine.</param>
+    public static string? AppOf(ParseResult parsed, string? given)
+    {
+        var name = parsed.GetValue<string>(DatabaseArgument)!;
+        if (DatabaseEngine.All.All(engine => DatabaseSyntax.NameProblem(name, engine.Name) is not null)) return given;
+        var app = DatabaseSyntax.StemOf(name);
+        return given is null || given == app ? app
+            : throw new InputException($"{name} is not a database of --app {given}; leave --app out");
+    }
 
     public Command Build() => new CommandWithExamples("db", "Work with the databases of apps and manifests.", """
         controlplane app db shell postgres
@@ -263,7 +279,12 @@ internal sealed class DatabaseCommand(
     private Task<DatabaseSession> OpenAsync(AppSession app, ParseResult parsed, CancellationToken stop) =>
         DatabaseSession.OpenAsync(app, EngineOf(parsed), stop);
 
-    private DatabaseEngine EngineOf(ParseResult parsed) =>
-        DatabaseEngine.All.FirstOrDefault(engine => engine.Name == parsed.GetValue(_engine))
-        ?? throw new InputException($"\"{parsed.GetValue(_engine)}\" is not a database; use postgres or redis");
+    private DatabaseEngine EngineOf(ParseResult parsed)
+    {
+        var name = parsed.GetValue(_engine)!;
+        return DatabaseEngine.All.FirstOrDefault(
+                engine => engine.Name == name || DatabaseSyntax.NameProblem(name, engine.Name) is null)
+            ?? throw new InputException(
+                $"\"{name}\" is not a database; use postgres or redis, or a name such as orders-postgres");
+    }
 }

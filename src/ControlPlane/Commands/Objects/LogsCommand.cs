@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
@@ -187,6 +188,12 @@ internal static class LogsCommand
         var resource = await cluster.ResourceAsync(type, cancellationToken);
         if (resource.Kind == Pod.Resource.Kind) return (name, null);
         var owner = await cluster.Client.GetAsync(new(resource, cluster.Namespace, name), cancellationToken);
+        if (resource.Kind == DatabaseServer.Resource.Kind)
+        {
+            // Without a primary, the first member's log has the most likely cause.
+            return (owner.As<DatabaseServer>().Status.Primary ?? $"{name}-0", null);
+        }
+
         if (resource.Kind == CronJob.Resource.Kind) owner = await NewestRunOf(cluster, owner, cancellationToken);
         else if (resource.Kind == WorkflowRun.Resource.Kind) owner = await StepOf(cluster, owner, cancellationToken);
         var pods = await PodsOf(cluster, owner, cancellationToken);
