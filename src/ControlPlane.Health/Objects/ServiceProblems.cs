@@ -1,3 +1,5 @@
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
@@ -68,7 +70,7 @@ internal sealed class ServiceProblems(ClusterSnapshot cluster)
         return _indexes[@namespace] = SelectorIndex.OfPods(Workloads[@namespace]);
     }
 
-    private static IEnumerable<ClusterProblem> FindInNamespace(
+    private IEnumerable<ClusterProblem> FindInNamespace(
         SelectorIndex index, IEnumerable<EmptyService> services, ILookup<ResourceKey, ClusterProblem> causes)
     {
         var comparisonsLeft = (long)ComparisonsPerObject * index.All.Count;
@@ -81,6 +83,7 @@ internal sealed class ServiceProblems(ClusterSnapshot cluster)
             var selected = index.SelectedBy(empty.Service);
             if (selected.Count == 0)
             {
+                if (PrecedesItsWorkload(empty.Service)) continue;
                 var selector = string.Join(',', empty.Service.Spec.Selector!.Select(one => $"{one.Key}={one.Value}"));
                 var hint = hintsLeft-- > 0 ? Alternatives(empty.Service, index) : "";
                 yield return empty.ToProblem(
@@ -91,6 +94,15 @@ internal sealed class ServiceProblems(ClusterSnapshot cluster)
                 yield return problem;
             }
         }
+    }
+
+    // An app's first release and a new database create their Service first. If they then fail, they say so themselves.
+    private bool PrecedesItsWorkload(Service service)
+    {
+        var metadata = service.Metadata;
+        if (metadata.Annotations?.ContainsKey(Revisions.ReleasePending) == true) return true;
+        return cluster.DatabaseServers[(metadata.Namespace, metadata.Name)]
+            .Any(server => server.Status.Phase is null or DatabasePhase.Creating);
     }
 
     private static bool IsServing(Service service, EndpointSlice slice) =>

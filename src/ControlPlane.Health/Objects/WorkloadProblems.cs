@@ -57,7 +57,7 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
         if (current is Job { IsFailed: true } failed) return OfFailedJob(workload, failed, WorstOf(problems).Problem);
         var found = OfPods(workload, problems);
         if (found is { Rank: not ProblemRank.Warning }) return found;
-        return OfFailedCreate(workload) ?? OfRollback(workload) ?? found ?? OfDeadline(workload) ?? OfStart(workload);
+        return OfFailedCreate(workload) ?? OfRollback(workload) ?? OfDeadline(workload) ?? found ?? OfStart(workload);
 
         bool BlocksSuccessor(Pod pod) =>
             (current is StatefulSet || jobs?.Exists(job => WaitsFor(job, pod)) == true) && LostSince(pod) is not null;

@@ -50,6 +50,18 @@ public sealed class ProblemKindsTests
     }
 
     [Fact]
+    public void A_service_may_precede_the_workload_of_a_first_release_or_of_a_new_database()
+    {
+        const string Selector = "spec: {selector: {app: none}}";
+        Add("Service", "ns/blog", Selector, "annotations: {controlplane.dev/release-pending: 'lock,blog.v1,created'}");
+        Add("Service", "ns/new", Selector);
+        Add("DatabaseServer", "ns/new", "status: {phase: Creating}");
+        Add("Service", "ns/old", Selector);
+        Add("DatabaseServer", "ns/old", "status: {phase: Ready}");
+        AssertProblems("old has no endpoints: Its selector app=none matches no pod.");
+    }
+
+    [Fact]
     public void A_service_of_a_starting_or_idle_workload_is_not_a_problem_but_a_wrong_port_name_is()
     {
         Add("Deployment", "ns/idle", "spec: {replicas: 0, template: {metadata: {labels: {app: idle}}}}");
