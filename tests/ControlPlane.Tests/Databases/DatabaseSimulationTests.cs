@@ -10,6 +10,7 @@ using ControlPlane.Databases.Planning;
 namespace ControlPlane.Tests.Databases;
 
 /// <summary>Interrupts every operation. <see cref="SimulatedPostgres"/> fails as soon as a row is lost.</summary>
+[Trait("Clock", "Simulated")]
 public sealed class DatabaseSimulationTests
 {
     private const string One = "replicas: 1", Three = "replicas: 3";

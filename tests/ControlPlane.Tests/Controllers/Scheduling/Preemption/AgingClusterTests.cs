@@ -3,6 +3,7 @@ using Xunit.Sdk;
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
 /// <summary>Ages random clusters through the scheduling loop, and checks them against a brute-force oracle.</summary>
+[Trait("Clock", "Simulated")]
 public sealed partial class AgingClusterTests(ITestOutputHelper output)
 {
     [Theory]
