@@ -27,6 +27,8 @@ public sealed class HostVerdictTests(ITestOutputHelper output) : ShopHosts(outpu
             ---
             ' 20 | controlplane apply -
             systemctl stop {Server}; rm -r {Store}; mv earlier {Store}; systemctl start {Server}
+            until grep -q 'its disk was reverted' /var/log/{Server}.log; do sleep 1; done
+            systemctl restart {Server}  # as Restart=always does
             """, "controlplane setup --replace-server"),
         new(4, "node/host-4 is not ready", "has lost the address 10.0.0.4", Readdress(4, 44), Readdress(44, 4)),
     ];
