@@ -74,7 +74,7 @@ public sealed class HostVerdictTests(ITestOutputHelper output) : ShopHosts(outpu
         await RepairAsync(Faults, admin, inbox);
 
         await PlantAndAskAsync(LostQuorum, admin, inbox);
-        Assert.Contains("it has no quorum", (await team.RunAsync(1, null, "status", "--check")).Output);
+        Assert.Contains("no quorum", (await team.RunAsync(1, null, "status", "--check")).Error);
         await RepairAsync(LostQuorum, admin, inbox);
         Assert.DoesNotContain("blog", inbox.Text);
     }
