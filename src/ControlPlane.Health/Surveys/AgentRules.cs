@@ -55,8 +55,9 @@ internal static class AgentRules
         where !node.IsReady
         let ready = node.Node.Items("status", "conditions").FirstOrDefault(one => one.Text("type") == "Ready")
         let cause = ready is null ? ProblemDetector.NeverReported : ready.Text("message")
-        select new Symptom($"node {node.Name}", "is not ready",
-            $"start its agent and read its log, or run: kubectl delete node {node.Name}")
+        let remedy = ready?.Text("status") == "False" ? "remove the cause that its agent reports"
+            : $"start its agent and read its log, or run: kubectl delete node {node.Name}"
+        select new Symptom($"node {node.Name}", "is not ready", remedy)
         {
             Detail = $"node {node.Name} is not ready: {cause}".TrimEnd(' ', ':'),
             Severity = ProblemSeverity.Outage,
