@@ -33,8 +33,11 @@ internal static class ResultFiles
         || Path.GetFileName(path) == ByteCode);
 
     /// <summary>Keeps the newest files that fit.</summary>
-    /// <returns>A list of the removed files for the user, or null.</returns>
-    public static string? Trim(string changes, long capacityBytes)
+    /// <returns>
+    /// A list of the removed files for the user, or null, and whether each has a newer one that was kept and differs
+    /// only in its numbers, as <c>step-900.pt</c> does from <c>step-100.pt</c>.
+    /// </returns>
+    public static (string? Removed, bool IsComplete) Trim(string changes, long capacityBytes)
     {
         var entries = new List<(string Path, FileStatus Status)>();
         Remove(changes, (path, status) =>
@@ -45,18 +48,28 @@ internal static class ResultFiles
 
         // Directories come first, since files need them.
         var excess = new Dictionary<string, long>();
+        var keptSeries = new HashSet<string>();
+        var isComplete = true;
         var ordered = entries.OrderByDescending(
             one => one.Status.Type == FileStatus.DirectoryType ? (long.MaxValue, 0) : one.Status.Modified);
         foreach (var (path, status) in ordered)
         {
             var bytes = Math.Max(EntryBytes, status.AllocatedBytes);
             var canBeArchived = path.Length < PathBytesMax && path.AsSpan().Count('/') < DepthMax;
-            if (canBeArchived && bytes <= capacityBytes) capacityBytes -= bytes;
-            else excess[path] = bytes;
+            var series = string.Concat(path.Where(character => !char.IsAsciiDigit(character)));
+            if (canBeArchived && bytes <= capacityBytes)
+            {
+                capacityBytes -= bytes;
+                keptSeries.Add(series);
+                continue;
+            }
+
+            excess[path] = bytes;
+            isComplete &= keptSeries.Contains(series);
         }
 
         if (excess.Count > 0) Remove(changes, (path, _) => excess.ContainsKey(path));
-        return Describe(excess);
+        return (Describe(excess), isComplete);
     }
 
     /// <summary>Removes and returns the note on the files that were not kept, or returns null.</summary>

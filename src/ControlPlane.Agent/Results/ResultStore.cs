@@ -25,6 +25,9 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
 
     private const string ChangesSuffix = ".changes";
 
+    // Among the changes, where a task's own dot files are never kept.
+    private const string IncompleteMarker = ".incomplete";
+
     private readonly string _root = Path.Combine(data, "results");
     private readonly ConcurrentDictionary<(string Namespace, TaskResult Result), Lazy<Usage>> _sizes = [];
 
@@ -130,6 +133,10 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         return [.. Stored(@namespace).UnionBy(running, result => result.PodUid)];
     }
 
+    /// <summary>Returns whether a run has lost files for which it has no newer ones.</summary>
+    public bool IsIncomplete(string @namespace, TaskResult result) =>
+        File.Exists(Path.Combine(PathOf(@namespace, result) + ChangesSuffix, IncompleteMarker));
+
     /// <summary>Returns the directories of a result, or null. That of the changes need not exist.</summary>
     public (string Output, string Changes)? Find(string @namespace, string id)
     {
@@ -170,7 +177,9 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         var resumes = TaskSource.ResumedBy(pod.Metadata) is not null;
         var freeBytes = resumes ? limitBytes : FreeForChanges(@namespace);
         var remedy = resumes ? "ask for a larger --job-results-size" : "run `controlplane job delete` for old jobs";
-        var note = ResultFiles.Trim(changes, freeBytes) is not { } names ? null
+        var (names, isComplete) = ResultFiles.Trim(changes, freeBytes);
+        if (!isComplete) File.WriteAllText(Path.Combine(changes, IncompleteMarker), "");
+        var note = names is null ? null
             : $"{names} did not fit into the {ByteSize.Format(freeBytes)} that the namespace has left on the node; "
                 + $"{remedy}, or write large files to a volume";
         if (note is not null) File.WriteAllText(Path.Combine(changes, TaskResult.NoteFile), note);
@@ -182,9 +191,6 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         if (needsSpace && note is null) Delete(@namespace, superseded!);
         return note;
     }
-
-    private bool IsTrimmed(string @namespace, TaskResult result) =>
-        File.Exists(Path.Combine(PathOf(@namespace, result) + ChangesSuffix, TaskResult.NoteFile));
 
     private long FreeForChanges(string @namespace)
     {
@@ -199,7 +205,7 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
     [
         .. Stored(@namespace).Where(one => one.JobUid == last.JobUid && one.Index == last.Index)
             .Where(one => one.CreatedSeconds < last.CreatedSeconds)
-            .OrderBy(one => IsTrimmed(@namespace, one)).ThenByDescending(one => one.CreatedSeconds),
+            .OrderBy(one => IsIncomplete(@namespace, one)).ThenByDescending(one => one.CreatedSeconds),
     ];
 
     private PodDirectory DirectoryOf(Pod pod) => new(data, pod.Metadata.Uid);

@@ -102,7 +102,10 @@ internal sealed class VolumeTransfers(
 
         if (request.VolumeOperation == TaskResult.List)
         {
-            var ids = string.Join('\n', results.List(request.Namespace));
+            var all = results.List(request.Namespace);
+            var incomplete = all.Where(result => results.IsIncomplete(request.Namespace, result))
+                .Select(result => $"{TaskResult.IncompletePrefix}{result}");
+            var ids = string.Join('\n', all.Select(result => $"{result}").Concat(incomplete));
             using var lines = new MemoryStream(Encoding.ASCII.GetBytes(ids));
             await session.Channel.SendArchiveAsync(lines, session.Stop);
             return;

@@ -95,6 +95,8 @@ internal sealed class JobResultsEndpoint(ApiPipeline pipeline, AgentSessions ses
             await TransferAsync(node.Name, @namespace, TaskResult.List, "all", lines, limit.Token);
             var ids = Encoding.ASCII.GetString(lines.ToArray()).Split('\n');
             node.Results.AddRange(ids.Select(TaskResult.Parse).OfType<TaskResult>());
+            var marks = ids.Where(id => id.StartsWith(TaskResult.IncompletePrefix, StringComparison.Ordinal));
+            node.IncompleteIds.UnionWith(marks.Select(mark => mark[TaskResult.IncompletePrefix.Length..]));
         }, stop);
         return nodes;
     }
@@ -172,6 +174,8 @@ internal sealed class JobResultsEndpoint(ApiPipeline pipeline, AgentSessions ses
     internal sealed record NodeResults(string Name)
     {
         public List<TaskResult> Results { get; } = [];
+
+        public HashSet<string> IncompleteIds { get; } = [];
 
         public string? Error { get; set; }
 

@@ -91,12 +91,16 @@ internal sealed class TaskFilesEndpoint(ApiPipeline pipeline, JobResultsEndpoint
                 + "waits until it returns, or an administrator fences or deletes it");
         }
 
-        var last = RunsIn(nodes, attempts).Where(run => run.Result.Index == index).Take(1).ToList();
+        // An older checkpoint is better than none.
+        var runs = RunsIn(nodes, attempts).Where(run => run.Result.Index == index).ToList();
+        var incomplete = nodes.SelectMany(node => node.IncompleteIds).ToHashSet();
+        var last = runs.OrderBy(run => incomplete.Contains($"{run.Result}")).Take(1).ToList();
         var plan = PlanOf(last);
         var lost = holders.Except(nodes.Select(node => node.Name)).ToList();
         var cause = lost.Count == 0 ? "" : $", since node {string.Join(", ", lost)} is lost";
         if (last is [var (result, name)])
         {
+            if (result != runs[0].Result) cause = ", since those of its last run did not fit";
             var created = Timestamps.Format(DateTimeOffset.FromUnixTimeSeconds(result.CreatedSeconds));
             plan["note"] = $"it resumes from the files of its run of {created} on node {name}{cause}";
         }

@@ -32,7 +32,9 @@ internal static class JobPlanner
         var isPython = plan.BuildScript.Contains(PythonRecipe.Functions, StringComparison.Ordinal);
         var isOpen = plan.BuildScript.Length == 0
             && (plan.IsDetected ? plan.From.StartsWith("python:", StringComparison.Ordinal) : settings.RequestsBuild);
+        if (isOpen && plan.IsDetected) recipe ??= ImportedPackages.Detect(project, request.Command ?? "");
         if (recipe is null || !(isPython || isOpen)) return plan.BuildScript.Length > 0 ? plan : WithoutBuild(plan);
+        recipe = PipPitfalls.Avoid(project, recipe, hasDefaultBase: plan.IsDetected);
         return plan with
         {
             From = plan.IsDetected ? recipe.BaseImage : plan.From,

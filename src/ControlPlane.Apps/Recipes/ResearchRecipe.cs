@@ -70,7 +70,7 @@ internal static class ResearchRecipe
         if (recipe is not { Version.Tag: null } || WheelSeries.Of(project) is not { } pinned) return recipe;
         var minimum = recipe.Version.Minimum;
         if (minimum?.Minor > pinned.Series.Minor) return recipe;
-        var note = $"using Python {pinned.Series}, the last with wheels of {pinned.Pin}; .python-version names another";
+        var note = $"using Python {pinned.Series}, {pinned.Reason}; .python-version names another";
         return recipe with { BaseImage = $"python:{pinned.Series}", Warnings = [note] };
     }
 

@@ -86,6 +86,8 @@ public sealed class JobTests : IDisposable
     [InlineData("requirements.txt", "torch==2.0.1\nscikit_learn==1.1.*", "python a.py", "python:3.11", "Detected")]
     [InlineData("requirements.txt", "torch==2.0.1\npandas==1.1.5", "python a.py", "python:3.9", "Detected")]
     [InlineData("requirements.txt", "numpy==2.1.0 # numpy==1.18", "python a.py", "python:3", "Detected")]
+    [InlineData("requirements.txt", "torchtext", "python a.py", "python:3.12", "Detected")]
+    [InlineData("a.py", "import torch", "python a.py", "python:3", "Detected Python with pip: a.py")]
     [InlineData("env.yml", "dependencies: [pip: ['-e git+https://a.test/b']]", "a", "condaforge/miniforge3", "Det")]
     [InlineData("a.py", "", "bash run.sh", "python:3", "No packages are installed")]
     [InlineData("Appfile.yaml", "from: r\nbuild: {command: a, inputs: ['*.yaml']}", "Rscript a", "r", "Building with")]
@@ -98,6 +100,48 @@ public sealed class JobTests : IDisposable
         Assert.Equal(from, plan.From);
         Assert.StartsWith(report, plan.Report[0]);
         Assert.True(AppImageBuilder.InstallsApart(plan, _scratch.DirectoryPath));
+    }
+
+    [Theory]
+    [InlineData("python a.py", "import os, numpy as np, torch.nn\nfrom PIL import Image", "numpy pillow torch")]
+    [InlineData("bash ./run.sh", "import own.model", "scikit-learn")]
+    [InlineData("python a.py", "try:\n  import torch\n\"\"\"\nimport numpy\n\"\"\"\nimport tqdm, unknown", null)]
+    [InlineData("sh -c pip install torch; python a.py", "import torch", null)]
+    [InlineData("python -V", "import torch", null)]
+    public void A_project_without_a_list_gets_the_known_packages_that_its_script_needs(
+        string command, string script, string? packages)
+    {
+        var project = ProjectOf(("a.py", script), ("run.sh", "python a.py\n"), ("tqdm.py", "import a"),
+            ("own/model.py", "from sklearn.svm import SVC"), ("unused.py", "import pandas"));
+        var install = ImportedPackages.Detect(project, command)?.Dependencies!.Script.Split("\npip_install ")[^1];
+        Assert.Equal(packages, install);
+    }
+
+    [Theory]
+    [InlineData("pandas==1.1.5", "1. Install Python 3.8. Then", "python:3.8")]
+    [InlineData("pandas==1.1.5", "conda create -n a python=3.8.5 -y", "python:3.8")]
+    [InlineData("pandas==1.1.5", "Install Python 3.8.1+, or install Python 3.7 or later", "python:3.9")]
+    [InlineData("pandas==1.1.5", "Install Python 3.11", "python:3.9")]
+    [InlineData("pandas", "Install Python 3.8", "python:3")]
+    public void Old_pins_get_the_older_Python_that_the_readme_names(string list, string readme, string from)
+    {
+        var project = ProjectOf(("requirements.txt", list), ("README.md", readme));
+        Assert.Equal(from, ResearchRecipe.Detect(project, wantsConda: false)!.BaseImage);
+    }
+
+    [Theory]
+    [InlineData("opencv-python>=4", "installing opencv-python-headless instead")]
+    [InlineData("a\nsklearn\n", "installing scikit-learn instead")]
+    [InlineData("openfold@git+https://a.test/b", "openfold needs CUDA's compiler")]
+    [InlineData("sklearn==0.0\nsklearn-pandas\nopencv-python-headless", "")]
+    [InlineData("opencv-python==4.1 --hash=sha256:0", "")]
+    public void A_job_is_told_about_the_packages_that_fail_on_the_default_image(string list, string warning)
+    {
+        var project = ProjectOf(("requirements.txt", list));
+        var request = new DeployRequest(_scratch.DirectoryPath) { Command = "python a.py" };
+        var plan = JobPlanner.Plan(request, project, AppDefinition.Read(request));
+        Assert.Equal(warning.Length == 0 ? 0 : 1, plan.Warnings.Count);
+        Assert.All(plan.Warnings, one => Assert.StartsWith(warning, one));
     }
 
     [Theory]
@@ -175,9 +219,19 @@ public sealed class JobTests : IDisposable
             ("src/__pycache__/a.pyc", ""));
         File.SetLastWriteTimeUtc(_scratch["c/old"], DateTime.UnixEpoch);
         ResultFiles.RemoveUnkept(_scratch.DirectoryPath);
-        Assert.StartsWith("c/old (", ResultFiles.Trim(_scratch.DirectoryPath, capacityBytes: 30_000));
+        Assert.StartsWith("c/old (", ResultFiles.Trim(_scratch.DirectoryPath, capacityBytes: 30_000).Removed);
         var left = Directory.GetFileSystemEntries(_scratch.DirectoryPath, "*", SearchOption.AllDirectories);
         Assert.Equal([_scratch["c"], _scratch["c/new"]], left);
+    }
+
+    [Theory]
+    [InlineData("step-90/model.pt", "step-100/model.pt", true)]
+    [InlineData("optimizer.pt", "model.pt", false)]
+    public void A_run_that_loses_only_earlier_checkpoints_is_complete(string older, string newer, bool isComplete)
+    {
+        ProjectOf((older, new string('1', 20_000)), (newer, new string('1', 20_000)));
+        File.SetLastWriteTimeUtc(_scratch[older], DateTime.UnixEpoch);
+        Assert.Equal(isComplete, ResultFiles.Trim(_scratch.DirectoryPath, capacityBytes: 35_000).IsComplete);
     }
 
     [Theory]

@@ -17,6 +17,9 @@ internal sealed record TaskResult(
     /// <summary>A top-level file of a result, which names the files that were not kept.</summary>
     public const string NoteFile = ".controlplane-not-kept";
 
+    /// <summary>Before an ID, on an extra line of an agent's list: that run may have lost its checkpoint.</summary>
+    public const string IncompletePrefix = "incomplete:";
+
     /// <summary>Whether these are the files of a pod that has not ended. They have no expiry.</summary>
     public bool IsRunning { get; init; }
 
