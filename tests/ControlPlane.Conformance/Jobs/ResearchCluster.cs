@@ -28,6 +28,9 @@ internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposab
     /// <summary>Whether every second node runs its pods with containerd.</summary>
     public bool HasContainerd { get; init; }
 
+    /// <summary>Whether all nodes run their pods with containerd 2, as GPU nodes do.</summary>
+    public bool HasOnlyContainerd2 { get; set; }
+
     /// <summary>Whether a node keeps only 8 MiB of a namespace's results.</summary>
     public bool LimitsResults { get; init; } = true;
 
@@ -41,6 +44,13 @@ internal sealed class ResearchCluster(ITestOutputHelper output) : IAsyncDisposab
     public async Task StartAsync(int nodeCount)
     {
         var kind = LimitsResults ? "few-results" : "gpus";
+        if (HasOnlyContainerd2)
+        {
+            var version = await BinaryProcess.RunAsync("sh", Scratch.DirectoryPath, null, ["-c", "containerd -v"]);
+            Assert.SkipUnless(version.Output.Contains("containerd/v2"), "run .ci/long jobs, which gets containerd 2");
+            kind += "-containerd";
+        }
+
         string[] kinds = [kind, HasContainerd ? $"{kind}-containerd" : kind];
         await Pool.StartAsync([.. Enumerable.Range(0, nodeCount).Select(index => kinds[index % 2])]);
         Admin = new(Pool.KubeConfig);
