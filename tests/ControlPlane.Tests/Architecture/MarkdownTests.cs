@@ -11,9 +11,9 @@ public sealed partial class MarkdownTests
     [Fact]
     public void Every_link_and_anchor_resolves()
     {
-        // Hidden directories hold Git's data and that of local clusters.
+        // Hidden directories hold Git's data and that of local clusters, and `artifacts` the tests' tools.
         var root = new DirectoryInfo(Repository.Root);
-        var files = root.GetDirectories().Where(directory => !directory.Name.StartsWith('.'))
+        var files = root.GetDirectories().Where(directory => directory.Name is not (['.', ..] or "artifacts"))
             .SelectMany(directory => Repository.Files(directory.Name, ".md"))
             .Concat(root.GetFiles("*.md").Select(file => file.Name)).ToList();
         Assert.Contains("CHANGELOG.md", files);
