@@ -15,18 +15,18 @@ internal sealed class DescriptorStream : IDisposable
     /// <exception cref="ObjectDisposedException">The stream is closed.</exception>
     public SafeHandle Handle => _socket.SafeHandle;
 
+    /// <summary>Whether a read would not wait, because there is data or the other end is closed.</summary>
+    /// <exception cref="ObjectDisposedException">The stream is closed.</exception>
+    public bool IsReadable => _socket.Poll(TimeSpan.Zero, SelectMode.SelectRead);
+
     /// <summary>Returns the number of bytes read, or 0 if the other end is closed.</summary>
     public async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken)
     {
-        try
-        {
-            return await _socket.ReceiveAsync(buffer, cancellationToken);
-        }
-        catch (Exception exception) when (exception is SocketException or ObjectDisposedException)
-        {
-            // A PTY master returns EIO once the last process on the other side has exited.
-            return 0;
-        }
+        if (await TryReadAsync(buffer, cancellationToken) is { } count) return count;
+
+        // A PTY master returns EIO once the last process on the other side has exited. Linux looks for data first, and
+        // so misses what that process writes during the read. A read that starts after the exit sees all of it.
+        return await TryReadAsync(buffer, cancellationToken) ?? 0;
     }
 
     /// <returns>False if the other end is closed.</returns>
@@ -52,5 +52,18 @@ internal sealed class DescriptorStream : IDisposable
         var ends = stackalloc int[2];
         return Native.Pipe(ends, Native.OpenCloseOnExec) == 0 ? (ends[0], ends[1])
             : throw new IOException($"create a pipe: {Marshal.GetLastPInvokeErrorMessage()}");
+    }
+
+    /// <returns>Null if the read fails.</returns>
+    private async ValueTask<int?> TryReadAsync(Memory<byte> buffer, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await _socket.ReceiveAsync(buffer, cancellationToken);
+        }
+        catch (Exception exception) when (exception is SocketException or ObjectDisposedException)
+        {
+            return null;
+        }
     }
 }

@@ -117,16 +117,30 @@ internal sealed class ExecSession(WebSocket socket, TimeProvider time)
         buffer[0] = channel;
         while (true)
         {
-            var reading = output.ReadAsync(buffer.AsMemory(1), cancellationToken).AsTask();
-            if (!reading.IsCompleted && await Task.WhenAny(reading, ended) == ended
-                && await Task.WhenAny(reading, Task.Delay(DrainTimeout, time, cancellationToken)) != reading)
-            {
-                return;
-            }
-
-            var count = await reading;
+            var count = await ReadOutputAsync(output, buffer.AsMemory(1), ended, cancellationToken);
             if (count == 0) return;
             await SendAsync(buffer.AsMemory(0, 1 + count), cancellationToken);
+        }
+    }
+
+    /// <returns>0 at EOF, or if the output is still empty <see cref="DrainTimeout"/> after the exit.</returns>
+    private async Task<int> ReadOutputAsync(
+        DescriptorStream output, Memory<byte> buffer, Task ended, CancellationToken cancellationToken)
+    {
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var reading = output.ReadAsync(buffer, waiting.Token).AsTask();
+        if (await Task.WhenAny(reading, ended) == reading) return await reading;
+
+        await Task.WhenAny(reading, Task.Delay(DrainTimeout, time, waiting.Token));
+        await waiting.CancelAsync();
+        try
+        {
+            return await reading;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // After a stall of the agent, the timer can fire before the read sees data that has long been there.
+            return output.IsReadable ? await output.ReadAsync(buffer, cancellationToken) : 0;
         }
     }
 
