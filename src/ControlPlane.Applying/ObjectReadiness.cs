@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
@@ -59,8 +60,7 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
                 document, CountOf(document, "desiredNumberScheduled"), "numberAvailable", "updatedNumberScheduled"),
             "replicasets.apps" or "replicationcontrollers" => OfReplicas(document, wanted, "readyReplicas", "replicas"),
             "jobs.batch" => OfJob(document),
-            "databaseservers.controlplane.dev" when !IsObserved(document) => Unseen,
-            "databaseservers.controlplane.dev" => OfCondition(document, "Ready") ?? Unseen,
+            "databaseservers.controlplane.dev" => OfDatabase(applied.ToDocument(), document),
             "queues.controlplane.dev" => OfCondition(document, "Ready"),
             "pods" => OfPod(document),
             "workflowruns.controlplane.dev" or "volumebackups.controlplane.dev" or "volumerestores.controlplane.dev"
@@ -88,6 +88,30 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
         var oldCount = CountOf(document, "replicas") - CountOf(document, "updatedReplicas");
         if (oldCount > 0) return Progressing($"has not replaced {oldCount} of its old pods");
         return OfReplicas(document, wanted, "availableReplicas", "updatedReplicas");
+    }
+
+    private static ObjectReadiness OfDatabase(JsonObject applied, JsonObject document)
+    {
+        if (!IsObserved(document)) return Unseen;
+        var status = document.Object("status");
+        var last = status.Object("lastOperation");
+        var isOwnRequest = last.Text("request", "token") == applied.TextOrNull("spec", "request", "token");
+        if (isOwnRequest && last.Text("request", "action") != DatabaseAction.Apply
+            && last.TextOrNull("failure") is { } failure)
+        {
+            return Failed($"has failed its request: {failure.Split('\n')[0]}");
+        }
+
+        // A new database may wait for something that the same apply creates.
+        var settings = ConditionOf(document, DatabaseCondition.Applied);
+        var isRetried = status.At("retryTime") is not null || status.At("operation") is not null;
+        var isStarting = status.At("version") is null && isRetried;
+        if (settings.Text("reason") == DatabaseCondition.Failed && !isStarting)
+        {
+            return Failed($"has not applied its settings{CauseOf(settings).Split('\n')[0]}");
+        }
+
+        return OfCondition(document, DatabaseCondition.Ready) ?? Unseen;
     }
 
     private static ObjectReadiness OfReplicas(JsonObject document, long wanted, string readyField, string updatedField)

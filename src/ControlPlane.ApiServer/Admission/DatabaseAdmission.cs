@@ -33,13 +33,13 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         _ => false,
     };
 
-    // A later namespace with the source's name may be another team's.
     public override void Mutate(AdmissionRequest request)
     {
         if (request.Resource.Plural != "databaseservers" || !request.Target.WritesObject) return;
-        var uid = ChangesSource(request) ? SourceUidOf(request) : PinOf(request.OldObject);
-        if (uid is null) request.Object.Object("metadata", "annotations")?.Remove(Pin);
-        else request.Object!.Metadata().ObjectOrNew("annotations")[Pin] = uid;
+
+        // A later namespace with the source's name may be another team's.
+        Record(request, Pin, ChangesSource(request) ? SourceUidOf(request) : PinOf(request.OldObject));
+        Record(request, DatabaseAnnotations.MayRestart, RestartGrantOf(request));
     }
 
     public override void Validate(AdmissionRequest request)
@@ -53,6 +53,29 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         {
             RequirePermissions(request);
         }
+    }
+
+    private static void Record(AdmissionRequest request, string annotation, string? value)
+    {
+        if (value is null) request.Object.Object("metadata", "annotations")?.Remove(annotation);
+        else request.Object!.Metadata().ObjectOrNew("annotations")[annotation] = value;
+    }
+
+    // The controller restarts workloads only for a requester who could do so too.
+    private string? RestartGrantOf(AdmissionRequest request)
+    {
+        var wanted = request.Object.Object("spec", "request");
+        var token = wanted.Text("token");
+        var isNewRotation = wanted.Text("action") == DatabaseAction.Rotate
+            && token == request.OldObject.Text("status", "requestToken")
+            && !JsonNode.DeepEquals(wanted, request.OldObject.At("spec", "request"));
+        var recorded = request.OldObject.TextOrNull("metadata", "annotations", DatabaseAnnotations.MayRestart);
+        if (!isNewRotation) return recorded;
+        string[] resources = ["deployments", "statefulsets", "daemonsets"];
+        return string.Join(' ', resources.Where(MayPatch).Prepend(token));
+
+        bool MayPatch(string resource) => authorizer.Allows(
+            request.Caller, new AccessRequest("patch", "apps", resource, null, request.Namespace, null, ""));
     }
 
     private static bool Sets(AdmissionRequest request, string annotation) =>

@@ -104,21 +104,28 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
     public async Task ApplyAsync(DatabaseObjects database)
     {
         var declared = await TryDeclareAsync(Store, database, isDryRun: false, stop);
-        var result = await (declared is null ? RunLocallyAsync(database, NewApply()) : FollowAsync(declared));
-        Report(database, result);
+        var result = declared is null ? await RunLocallyAsync(database, NewApply()) : await FollowAsync(declared);
+        Report(database, result!);
     }
 
     /// <param name="database">For an upgrade, its undo or a restore, with the wanted version and image.</param>
     public async Task RunAsync(DatabaseObjects database, DatabaseRequest request)
     {
         var before = await FindAsync(Store, database.Name, stop);
-        var requested = await TryRequestAsync(database, request);
-        var result = await (requested is null ? RunLocallyAsync(database, request) : FollowAsync(requested));
+        ResourceObject? requested = null;
+        DatabaseOperation? result = null;
+        while (result is null)
+        {
+            requested = await TryRequestAsync(database, request);
+            result = requested is null ? await RunLocallyAsync(database, request) : await FollowAsync(requested);
+        }
+
         if (result.Failure is not null && requested is not null && before is not null) await ResetVersionAsync(before);
         Report(database, result);
     }
 
-    // After a failed upgrade, applying a manifest without an image would not remove the one of that attempt.
+    // Needed below level 8. After a failed upgrade, applying a manifest without an image would not remove the one of
+    // that attempt.
     private async Task ResetVersionAsync(DatabaseServer before)
     {
         var server = await Store.Client.GetAsync<DatabaseServer>(Store.Namespace, before.Metadata.Name, stop);
@@ -149,7 +156,14 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
             }
 
             var spec = server.Spec with { Request = request with { Token = status.RequestToken } };
-            if (request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade)
+            var swapsClaims = request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade;
+            if (swapsClaims && status.AppliedSpec is not null && database.Engine == DatabaseEngine.Postgres)
+            {
+                // From version level 8 on, the controller changes the spec once the data has that version.
+                var targeted = spec.Request with { Version = database.Version, Image = database.Spec.Image };
+                spec = spec with { Request = targeted };
+            }
+            else if (swapsClaims)
             {
                 spec = spec with { Version = database.Version, Image = database.Spec.Image };
             }
@@ -178,7 +192,8 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
         return null;
     }
 
-    private async Task<DatabaseOperation> FollowAsync(ResourceObject requested)
+    /// <returns>Null if a tool has removed the request before the controller saw it. Never null for Apply.</returns>
+    private async Task<DatabaseOperation?> FollowAsync(ResourceObject requested)
     {
         var wanted = requested.As<DatabaseServer>();
         var engine = wanted.Spec.Engine;
@@ -194,7 +209,7 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
         }
     }
 
-    private async Task<DatabaseOperation> FollowAsync(ResourceKey key, string engine, string? token)
+    private async Task<DatabaseOperation?> FollowAsync(ResourceKey key, string engine, string? token)
     {
         while (true)
         {
@@ -204,6 +219,8 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
             var own = status.Operation?.Request.Token == token ? status.Operation : null;
             if (own is null && server.Spec.Request?.Token != token)
             {
+                var isUnseen = status.RequestToken == token;
+                if (isUnseen && await PauseAsync(engine, "the controller")) return null;
                 throw new UserException($"another change has replaced this one of {engine}; check it, and try again");
             }
 

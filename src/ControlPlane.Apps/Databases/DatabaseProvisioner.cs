@@ -15,6 +15,7 @@ using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
+using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Databases.Planning;
 using ControlPlane.Platform;
@@ -58,6 +59,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
     /// <param name="current">The version that the release replaces, or null.</param>
     public async Task<ReleaseRequest> ProvideAsync(ReleaseRequest request, AppVersion? current, CancellationToken stop)
     {
+        request = request with { Version = await WithDataVersionAsync(request.Version, current, stop) };
         var databases = AppDatabase.AllOf(request.Version);
         foreach (var removed in AppDatabase.AllOf(current).ExceptBy(databases.Select(one => one.Name), one => one.Name))
         {
@@ -120,6 +122,20 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         if (!DatabaseCredentials.IsRotated(secret)) return false;
         var url = DatabaseCredentials.Decode(config.Text(database.Variable));
         return !url.Contains(DatabaseCredentials.PasswordOf(secret!));
+    }
+
+    // An upgrade that was requested, or whose command was killed, has not told the current release.
+    private async Task<AppVersion> WithDataVersionAsync(AppVersion version, AppVersion? current, CancellationToken stop)
+    {
+        var running = AppDatabase.Find(current, DatabaseEngine.Postgres);
+        var wanted = AppDatabase.Find(version, DatabaseEngine.Postgres);
+        if (wanted is not { IsExternal: false } || wanted.Version != running?.Version) return version;
+        var status = (await DatabaseDriver.FindAsync(Store, wanted.Name, stop))?.Status;
+        if (status?.AppliedSpec is not { } applied) return version;
+        if (applied.Version != status.Version || applied.Version == wanted.Version) return version;
+        var databases = version.Settings.Databases.Select(
+            one => one.Engine == wanted.Engine ? one.WithVersion(applied.Version, applied.Image) : one);
+        return version with { Settings = version.Settings.WithDatabases(databases) };
     }
 
     private async Task<JsonObject> WithNewPasswordsAsync(ReleaseRequest request, CancellationToken stop)
@@ -282,8 +298,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
     private async Task<bool> AcceptsWritesAsync(AppDatabase database, CancellationToken stop)
     {
         var pods = await DatabaseFollower.PodsOfAsync(Store, database.Engine, stop);
-        if (!database.Settings.IsReplicated) return pods.Exists(pod => pod.IsReady);
-        return DatabaseMembers.PrimaryOf(pods) is not null && pods.Count(pod => pod.IsReady) > 1;
+        return database.Settings.IsReplicated ? DatabaseMembers.AcceptWrites(pods) : pods.Exists(pod => pod.IsReady);
     }
 
     // A claim gets its version label once the database has started, so a first attempt that failed pins nothing.
@@ -292,7 +307,10 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         var claims = await store.ListAsync(PersistentVolumeClaim.Resource, stop);
         var current = claims.Where(claim => DatabaseWorld.IsLabeledWithVersion(claim.ToDocument()))
             .Max(claim => database.VersionOf(claim.Name)) ?? database.Version;
-        if (current != database.Version) throw new UserException(database.MismatchWith(current));
+        if (current == database.Version) return;
+        var isKept = claims.Any(claim => claim.Name == database.Claim
+            && claim.ToDocument().Annotation(DatabaseAnnotations.Upgrade) == VersionSteps.Replaced);
+        throw new UserException(database.MismatchWith(current, database.Spec.Image, isKept));
     }
 
     private static async Task DryRunAsync(AppStore store, DatabaseObjects database, CancellationToken stop)

@@ -80,7 +80,7 @@ internal sealed class DatabaseMaintenance(DatabaseSession database, Cancellation
 
         if (failures.Count > 0) throw new UserException("these apps have the old password; deploy them", failures);
         if (objects.Spec.Clients.All(one => one.App is not null)) return;
-        App.Terminal.Out.WriteLine($"Restart the pods that read secret/{objects.Name}-url");
+        App.Terminal.Out.WriteLine($"Restart any other pods that read secret/{objects.UrlSecretName}");
     }
 
     /// <summary>Restarts the database on the image to which its tag leads now.</summary>

@@ -16,7 +16,6 @@ using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
@@ -170,7 +169,7 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
                 ["ready"] = isReady,
             });
             if (pod is null) warnings.Add($"member {member} has no pod; if that lasts, deploy again");
-            else if (isReady && DatabaseProblems.FaultOf(pod.Metadata) is { } fault)
+            else if (isReady && DatabaseMembers.FaultOf(pod.Metadata) is { } fault)
             {
                 warnings.Add($"member {member}: {fault}");
             }
@@ -185,7 +184,7 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
         row["members"] = members;
         row["primary"] = primary is null ? null : DatabaseMembers.MemberOf(primary.Metadata);
         row["state"] = warnings.Count == 0 ? "ready" : "degraded";
-        if (primary is null || DatabaseProblems.FaultOf(primary.Metadata) is not null) row["state"] = "down";
+        if (primary is null || DatabaseMembers.FaultOf(primary.Metadata) is not null) row["state"] = "down";
         else if (warnings.Count > 1) warnings.Add("writes wait until a standby is ready");
         if (await DatabaseFollower.IsRestoringAsync(app.Store, objects, stop))
         {

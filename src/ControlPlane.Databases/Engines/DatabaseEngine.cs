@@ -76,6 +76,9 @@ internal sealed record DatabaseEngine
         ? $"{DatabaseScripts.Read("lock")}\n{Script("recovery", "private", "data", "start")}"
         : $"{DatabaseScripts.Read("lock")}\n{Script("start")}";
 
+    /// <summary>Tries an image and parameters without the data. It is no part of the pod template.</summary>
+    public string Check => this == Postgres ? Script("private", "data", "patroni", "check") : Script("check");
+
     public string? PreStop => DatabaseScripts.Find($"{Name}-pre-stop");
 
     public string Probe => Script("probe");

@@ -42,6 +42,10 @@ internal sealed record DatabaseObjects(string App, string Namespace, DatabaseSer
 
     public string StateName => $"{Name}.state";
 
+    public string UrlSecretName => $"{Name}-url";
+
+    public string CheckPodName => $"{Name}-check";
+
     public string UpgradePodName => $"{Name}-upgrade";
 
     public string Image => Spec.Image ?? $"{Engine.Name}:{Version}";
@@ -91,13 +95,20 @@ internal sealed record DatabaseObjects(string App, string Namespace, DatabaseSer
         claim.Split($"{App}.{Engine.Name}-") is ["", var rest] && int.TryParse(rest.Split('.')[0], out var version)
             ? version : null;
 
-    public string MismatchWith(int dataVersion)
+    public string UndoUpgradeCommand => $"controlplane app db undo postgres upgrade -a {App} -n {Namespace}";
+
+    /// <param name="image">The one that is declared for the data, or null for the official one.</param>
+    /// <param name="isKept">Whether a claim keeps data of the declared version.</param>
+    public string MismatchWith(int dataVersion, string? image, bool isKept)
     {
-        var upgrade = Engine == DatabaseEngine.Postgres && Version > dataVersion
-            ? $"controlplane app db upgrade postgres {Version} -a {App} -n {Namespace}"
-            : "`controlplane app db export` and `destroy`, create the other version, and run `import`";
-        return $"the version of {Engine.Name} is {Version}, but the data is of version {dataVersion}. Set it to "
-            + $"{dataVersion}, or run: {upgrade}";
+        var mismatch = $"the version of {Engine.Name} is {Version}, but the data is of version {dataVersion}. "
+            + $"Set `version: {dataVersion}`";
+        if (image != Spec.Image) mismatch += image is null ? " and no image" : $" and `image: {image}`";
+        if (isKept) return $"{mismatch}, or return to the kept data of version {Version}: {UndoUpgradeCommand}";
+        return Engine == DatabaseEngine.Postgres && Version > dataVersion
+            ? $"{mismatch}, or run: controlplane app db upgrade postgres {Version} -a {App} -n {Namespace}"
+            : $"{mismatch}, or run: `controlplane app db export` and `destroy`, create the other version, and run "
+                + "`import`";
     }
 
     public string? SizeProblemOf(JsonObject claim)

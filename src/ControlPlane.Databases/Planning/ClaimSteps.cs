@@ -52,7 +52,16 @@ internal static class ClaimSteps
 
         if (world.Declared.Version == database.Version) return null;
         var runsOnData = world.SetOf(First) is { } set && DatabaseTemplate.ClaimOf(set) == database.Claim;
-        return runsOnData && !world.AppliesSettings ? null : new Fail(world.Declared.MismatchWith(database.Version));
+        var knowsImage = runsOnData || world.AppliedSpec is not null;
+        return knowsImage && !world.AppliesSettings ? null : Mismatch(world);
+    }
+
+    public static DatabaseStep Mismatch(DatabaseWorld world)
+    {
+        var declared = world.Declared;
+        var isKept = world.FindClaim(declared.Claim).Annotation(DatabaseAnnotations.Upgrade) == VersionSteps.Replaced;
+        var image = (world.AppliedSpec ?? declared.Spec).Image;
+        return new Fail(declared.MismatchWith(world.Database.Version, image, isKept));
     }
 
     public static DatabaseStep? CreateFirst(DatabaseWorld world)

@@ -138,11 +138,14 @@ internal static class CommonSteps
 
         var exits = pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses).Select(FailureOf);
         if (exits.OfType<string>().FirstOrDefault() is not { } exit) return new Wait($"pod/{name} to be ready");
-        var lacksPatroni = exit.Contains("python3: not found") || exit.Contains("No module named patroni");
-        return new Fail(!lacksPatroni ? $"{world.Engine} failed: pod/{name} {exit}"
-            : $"replicas need an image with Patroni 4; to build one, run: "
-                + $"controlplane app db image postgres {world.Flags}");
+        return new Fail(LacksPatroni(exit) ? world.PatroniAdvice() : $"{world.Engine} failed: pod/{name} {exit}");
     }
+
+    public static bool LacksPatroni(string? log) =>
+        log is not null && (log.Contains("python3: not found") || log.Contains("No module named patroni"));
+
+    public static string PatroniAdvice(this DatabaseWorld world) =>
+        $"replicas need an image with Patroni 4; to build one, run: controlplane app db image postgres {world.Flags}";
 
     public static DatabaseStep? RequireReady(this DatabaseWorld world, string member)
     {

@@ -45,7 +45,8 @@ internal static class DatabasePlanner
 
     // The size precedes any wait, because a full database cannot start. The policy exists before the pod does.
     private static DatabaseStep Converge(DatabaseWorld world) =>
-        ClaimSteps.RequireVersion(world)
+        CheckSteps.DeleteAbandoned(world)
+        ?? ClaimSteps.RequireVersion(world)
         ?? CreateSecret(world)
         ?? RecoverySteps.Fill(world)
         ?? RecoverySteps.Settle(world)
@@ -56,8 +57,10 @@ internal static class DatabasePlanner
         ?? ClaimSteps.Label(world)
         ?? RolloutSteps.Follow(world)
         ?? MemberSteps.Arrange(world)
-        ?? WithPasswords(world, MemberSteps.AwaitCopies(world) ?? RolloutSteps.Roll(world))
+        ?? WithPasswords(world,
+            RestartReadersEarly(world) ?? MemberSteps.AwaitCopies(world) ?? RolloutSteps.Roll(world))
         ?? AwaitService(world)
+        ?? ReaderSteps.Restart(world)
         ?? MemberSteps.DeleteLeftovers(world)
         ?? ClaimSteps.ScheduleBackups(world)
         ?? RecoverySteps.Verify(world, Configure(world));
@@ -115,6 +118,10 @@ internal static class DatabasePlanner
         return new Exec(world.PodOf(primary)!, command, step, new Wait("the primary to store the passwords"));
     }
 
+    // The primary has the new password long before all members have restarted.
+    private static DatabaseStep? RestartReadersEarly(DatabaseWorld world) =>
+        world is { IsFirstAMember: true, Primary: not null } ? ReaderSteps.Restart(world) : null;
+
     private static DatabaseStep? AwaitService(DatabaseWorld world)
     {
         if (world.IsRepair) return null;
@@ -129,7 +136,10 @@ internal static class DatabasePlanner
         DatabaseStep step = new Done();
         if (!world.AppliesSettings || !world.IsFirstAMember || !world.CanExec) return step;
         var primary = world.Primary!;
-        if (world.Operation.HasRestarted == true && PostgresParameters.WereCopiedTo(PatroniSteps.SettingsOf(world)))
+
+        // Patroni reports a pending restart only after a moment.
+        var mayBePending = world.Operation.HasRestarted is not null || PatroniSteps.IsRestartPending(world);
+        if (mayBePending && PostgresParameters.WereCopiedTo(PatroniSteps.SettingsOf(world)))
         {
             // A standby keeps at least the primary's limits, so lower ones need a restart in the other order.
             var restart = DatabaseEngine.CommandOf(DatabaseMemberScripts.RestartPending);

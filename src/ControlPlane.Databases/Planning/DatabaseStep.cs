@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -28,6 +29,9 @@ internal abstract record DatabaseStep
     }
 
     public sealed record Write(Verb How, ResourceDescriptor Resource, JsonObject Document) : DatabaseStep;
+
+    /// <summary>Runs a step whose rejection by the API does not fail the operation.</summary>
+    public sealed record Attempt(DatabaseStep Step, Func<ApiStatus, DatabaseStep> IfRejected) : DatabaseStep;
 
     /// <summary>Runs steps in order, until one fails.</summary>
     public sealed record Batch(params IReadOnlyList<DatabaseStep> Steps) : DatabaseStep;

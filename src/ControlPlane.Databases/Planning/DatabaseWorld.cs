@@ -32,6 +32,12 @@ internal sealed record DatabaseWorld(
     /// <summary>False for the dashboard, whose releases change no setting.</summary>
     public bool CanExec { get; init; } = true;
 
+    /// <summary>Whether the controller runs the planner, and may store the fields of version level 8.</summary>
+    public bool HasLevel8 { get; init; }
+
+    /// <summary>After a rotation: the other pods and workloads that may name one of its Secrets.</summary>
+    public DatabaseSnapshot Readers { get; init; } = new([]);
+
     /// <summary>Whether a deploy writes the settings.</summary>
     public bool IsOfApp => Server is null || Server.Metadata.Labels?.ContainsKey(AppLabels.App) == true;
 
@@ -42,11 +48,17 @@ internal sealed record DatabaseWorld(
 
     public bool IsRepair => Action == DatabaseAction.Repair;
 
-    public bool AppliesSettings =>
-        Action is DatabaseAction.Apply or DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade;
+    public bool AppliesSettings => DatabaseAction.AppliesSettings(Action);
 
-    /// <summary>The declared settings, with the version and the defaults of the current claim.</summary>
+    /// <summary>
+    /// The settings to run with, and the version and the defaults of the current claim. Only an operation that applies
+    /// the declared settings gets those, because they may have failed.
+    /// </summary>
     public DatabaseObjects Database => field ??= OnCurrentClaim();
+
+    /// <summary>The settings that last took effect on the current data, or null if they are unknown.</summary>
+    public DatabaseServerSpec? AppliedSpec =>
+        Server?.Status.AppliedSpec is { } applied && applied.Version == DataVersion ? applied : null;
 
     public MemberObjects Members => Database.Members;
 
@@ -138,6 +150,14 @@ internal sealed record DatabaseWorld(
         ClaimOf(member).TryGetTime(out var until, "metadata", "annotations", DatabaseAnnotations.KeptUntil)
         && until > Now;
 
+    /// <summary>Returns the spec with the version that a request has chosen, which no later edit changes.</summary>
+    public static DatabaseServerSpec TargetOf(DatabaseServerSpec spec, DatabaseRequest request)
+    {
+        if (request.Version is not { } version) return spec;
+        var isSame = spec.Version == version && spec.Image == request.Image;
+        return isSame ? spec : spec with { Version = version, Image = request.Image, PatroniImage = null };
+    }
+
     public static bool IsLabeledWithVersion(JsonObject? claim) =>
         claim.At("metadata", "labels", AppLabels.DatabaseVersion) is not null;
 
@@ -160,7 +180,8 @@ internal sealed record DatabaseWorld(
 
     private DatabaseObjects OnCurrentClaim()
     {
-        var current = Declared with { Spec = Declared.Spec with { Version = DataVersion ?? Declared.Version } };
+        var spec = (AppliesSettings ? null : AppliedSpec) ?? Declared.Spec;
+        var current = Declared with { Spec = spec with { Version = DataVersion ?? Declared.Version } };
         return FindClaim(current.Claim) is { } claim ? current.On(claim) : current;
     }
 }

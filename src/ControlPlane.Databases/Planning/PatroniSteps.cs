@@ -90,6 +90,11 @@ internal static class PatroniSteps
             map => ChangeSettings(map, settings => PostgresParameters.CopyTo(settings, declared)));
     }
 
+    /// <summary>Whether a member's server runs with other parameters than Patroni's ConfigMap has.</summary>
+    public static bool IsRestartPending(DatabaseWorld world) => DatabaseMembers.All.Any(member =>
+        world.PodOf(member)?.Metadata.Annotations?.GetValueOrDefault("status") is { } state
+        && state.Contains("\"pending_restart\":true", StringComparison.Ordinal));
+
     public static JsonObject SettingsOf(DatabaseWorld world) => Parse(world.PatroniConfig);
 
     private static JsonObject Parse(JsonObject? map) =>

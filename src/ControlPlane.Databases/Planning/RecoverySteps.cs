@@ -75,12 +75,16 @@ internal static class RecoverySteps
             then with { Note = $"{Warning}; see `controlplane get events`" });
     }
 
-    /// <summary>Ends a restore only once the database <c>app</c> opens.</summary>
+    /// <summary>Ends a restore, and a repair that follows a failure, only once the database <c>app</c> opens.</summary>
     public static DatabaseStep Verify(DatabaseWorld world, DatabaseStep then)
     {
-        if (world.Action != DatabaseAction.Restore || world.Database.Engine != DatabaseEngine.Postgres) return then;
-        var failure = new Fail("the restored database app cannot be opened; run: "
-            + $"controlplane app db undo postgres restore {world.Flags}");
+        var isRestore = world.Action == DatabaseAction.Restore;
+        var isInDoubt = world is { Request.Action: DatabaseAction.Repair, Server.Status.RepairTime: not null };
+        var isDue = isRestore || (isInDoubt && world.Primary is not null);
+        if (!isDue || world.Database.Engine != DatabaseEngine.Postgres) return then;
+        var undo = $"controlplane app db undo postgres restore {world.Flags}";
+        var failure = new Fail(isRestore ? $"the restored database app cannot be opened; run: {undo}"
+            : $"the database app cannot be opened; see its log, or after a restore, run: {undo}");
         var retry = world.WaitAtMost("the database app to open", VerifyTimeout, failure);
         var command = DatabaseEngine.CommandOf(DatabaseEngine.Postgres.Script("verify"));
         return world.Primary is { } primary

@@ -38,7 +38,15 @@ internal static class RolloutSteps
     public static DatabaseStep Try(DatabaseWorld world, string member, JsonObject wanted)
     {
         if ((RequireOneReplica(world, member) ?? world.AwaitObserved(member)) is { } obstacle) return obstacle;
-        if (world.Operation.HasRestarted is null) return new Save(world.Operation with { HasRestarted = true });
+        if (CheckSteps.Before(world, member, wanted) is { } check) return check;
+
+        // A member that has no node loses nothing by a trial, which may therefore be repeated.
+        var isAbsent = world.HasStandbySets && world.PodOf(member) is not { IsBound: true };
+        if (world.Operation.HasRestarted != true && !isAbsent)
+        {
+            return new Save(world.Operation with { HasRestarted = true });
+        }
+
         var stored = world.SetOf(member)!;
 
         // The former template of a rotation has the former passwords.
@@ -70,7 +78,11 @@ internal static class RolloutSteps
         var stored = world.SetOf(member)!;
         if (world.IsReady(member))
         {
-            return Edit(StatefulSet.Resource, stored, set => set.Annotate(Revisions.ReleasePending, null));
+            var commit = Edit(StatefulSet.Resource, stored, set => set.Annotate(Revisions.ReleasePending, null));
+
+            // A conversion is on trial until it has a standby.
+            var hasPassed = world.Operation is { HasRestarted: true, Converts: null, Failure: null };
+            return hasPassed ? All(commit, new Save(world.Operation with { HasRestarted = false })) : commit;
         }
 
         if (world.Operation.Failure is not null) return Revert(world, stored);

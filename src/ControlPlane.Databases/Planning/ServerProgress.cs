@@ -2,9 +2,6 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Kinds.DatabaseServers;
-using ControlPlane.Api.Kinds.PersistentVolumeClaims;
-using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Views;
 using ControlPlane.Databases.Objects;
 using static ControlPlane.Databases.Planning.DatabaseStep;
@@ -15,21 +12,14 @@ namespace ControlPlane.Databases.Planning;
 /// <param name="clusterId">Changes when the cluster is restored from a backup.</param>
 internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(20);
+    // An attempt can start a pod and ask a registry, so a failure that repeats gets the longer delay.
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(20), LongRetryDelay = TimeSpan.FromMinutes(1);
 
     private readonly DatabaseServer _server = world.Server!;
 
     private DatabaseServerStatus Status => _server.Status;
 
-    private string SettingsHash
-    {
-        get
-        {
-            var settings = _server.Spec with { Request = null, Clients = [], DeletionPolicy = null, Parameters = null };
-            var json = JsonSerializer.Serialize(new DatabaseServer { Spec = settings }, DatabaseServer.TypeInfo);
-            return HashOf(json + PostgresParameters.Declared(_server.Spec));
-        }
-    }
+    private string SettingsHash => HashOf(_server.Spec);
 
     /// <summary>Returns the status with the operation that begins or is canceled now, or null if none does.</summary>
     public DatabaseServerStatus? Begin()
@@ -47,14 +37,18 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
             // The version keeps the source from being read again for someone who was never authorized to read it.
             var startsAnew = ServerSteps.IsDestroyed(world) && _server.Spec.Source is null;
             var version = startsAnew ? null : Status.Version;
-            return Start(request) with { RequestCount = (Status.RequestCount ?? 0) + 1, Version = version };
+            return Start(Pin(request)) with { RequestCount = (Status.RequestCount ?? 0) + 1, Version = version };
         }
 
         // A restart or a restore that a user follows is finished first, unless it is stuck.
         var isStuck = world.Now - Status.Operation?.WaitingSince > TimeSpan.FromMinutes(1);
-        var mayStart = Status.Operation?.Request.Token is null || isStuck;
-        var isDue = Status.SettingsHash != SettingsHash || Status.RetryTime <= world.Now;
-        return mayStart && isDue ? Start(new DatabaseRequest { Action = DatabaseAction.Apply }) : null;
+        var isFree = Status.Operation?.Request.Token is null;
+
+        // The spec of another version, as a GitOps tool restores it, could not get any further.
+        var takesOver = isStuck && _server.Spec.Version == (world.DataVersion ?? _server.Spec.Version);
+        var isChanged = Status.SettingsHash != SettingsHash;
+        var isDue = isFree ? isChanged || Status.RetryTime <= world.Now : isChanged && takesOver;
+        return isDue ? Start(new DatabaseRequest { Action = DatabaseAction.Apply }) : null;
     }
 
     /// <summary>Returns the status of a database without an operation, which begins a repair if it needs one.</summary>
@@ -72,58 +66,56 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
     public DatabaseServerStatus End(DatabaseOperation operation)
     {
         var status = Status with { Operation = null, RepairFailure = null, RepairTime = null };
-        var retryTime = operation.Failure is null ? (DateTimeOffset?)null : world.Now + RetryDelay;
+        var delay = operation.Failure == Status.SettingsFailure ? LongRetryDelay : RetryDelay;
+        var retryTime = operation.Failure is null ? (DateTimeOffset?)null : world.Now + delay;
         if (operation.Request.Token is not null) status = status with { LastOperation = operation };
         if (operation.Request.Action == DatabaseAction.Repair)
         {
             return status with { RepairFailure = operation.Failure, RepairTime = retryTime };
         }
 
-        if (!AppliesSettings(operation.Request)) return status;
+        // The next repair checks whether the database opens.
+        var isFailedRestore = operation is { Request.Action: DatabaseAction.Restore, Failure: not null };
+        if (isFailedRestore || Status.RepairTime is not null) status = status with { RepairTime = world.Now };
+        if (operation is { Failure: null, Request.Version: { } version } && version == world.DataVersion)
+        {
+            status = status with { AppliedSpec = SettingsOf(world.Declared.Spec) };
+        }
 
-        // The settings of a failed deploy must not take effect later.
-        var retries = !world.IsOfApp && operation is { HasRestarted: null, Request.Token: null };
+        if (!DatabaseAction.AppliesSettings(operation.Request.Action)) return status;
+
+        // The settings of a failed deploy must not take effect later, and a failed trial would fail again.
+        var retries = !world.IsOfApp
+            && operation is { Request.Action: DatabaseAction.Apply, HasRestarted: not true, IsRejected: not true };
         return status with { SettingsFailure = operation.Failure, RetryTime = retries ? retryTime : null };
     }
 
     /// <summary>Adds what is observed.</summary>
     /// <param name="rejection">Why one of <see cref="ServerSteps"/> has failed, or null.</param>
-    public DatabaseServerStatus Describe(DatabaseServerStatus status, string? rejection)
+    /// <param name="isUnarchived">Whether the archive lacks the newest commits.</param>
+    public DatabaseServerStatus Describe(DatabaseServerStatus status, string? rejection, bool isUnarchived)
     {
-        var members = world.IsFirstAMember || world.SharedHistory is not null ? DatabaseMembers.All.Count : 1;
-        var readyCount = DatabaseMembers.All.Count(world.IsUp);
-        var acceptsWrites = world.Primary is not null && readyCount > members / 2;
-        var failure = status.SettingsFailure ?? status.RepairFailure ?? rejection;
-        var phase = PhaseOf(status, failure is not null, acceptsWrites, isComplete: readyCount >= members);
-        var message = status.Operation?.WaitingFor is { } wait ? $"waiting for {wait}" : failure ?? Warning(members);
-        var ready = new Condition
+        var report = new ServerReport(world, status)
         {
-            Type = DatabasePhase.Ready,
-            Status = phase is DatabasePhase.Ready or DatabasePhase.Degraded ? "True" : "False",
-            Reason = phase,
-            Message = message ?? "it accepts writes",
-            ObservedGeneration = _server.Metadata.Generation,
-            LastTransitionTime = world.Now,
+            Rejection = rejection,
+            IsUnarchived = isUnarchived,
+            HasNewSettings = status.SettingsHash != SettingsHash,
+            HasNewRequest = _server.Spec.Request?.Token == TokenOf(status),
         };
-        var isLabeled = world.Claims.Any(claim => DatabaseWorld.IsLabeledWithVersion(claim) && !claim.IsTerminating());
-        return status with
-        {
-            ObservedGeneration = _server.Metadata.Generation,
-            Phase = phase,
-            Message = message,
-            Version = isLabeled ? world.DataVersion : status.Version,
-            Primary = world.Primary is { } primary ? world.PodNameOf(primary) : null,
-            Members = members,
-            ReadyMembers = readyCount,
-            LastBackupTime = Backups().Where(one => one.Status.Phase == VolumeCopyPhase.Succeeded)
-                .Max(one => (DateTimeOffset?)one.Metadata.CreationTimestamp),
-            Conditions = status.Conditions.Set(ready),
-            RequestToken = TokenOf(status),
-        };
+        var described = report.ToStatus() with { RequestToken = TokenOf(status) };
+        var hasRun = world.HasLevel8 && described.Conditions.IsTrue(DatabaseCondition.Applied);
+        return hasRun ? described with { AppliedSpec = SettingsOf(_server.Spec) } : described;
     }
 
-    private static bool AppliesSettings(DatabaseRequest request) =>
-        request.Action is DatabaseAction.Apply or DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade;
+    private static DatabaseServerSpec SettingsOf(DatabaseServerSpec spec) =>
+        spec with { Request = null, Clients = [], DeletionPolicy = null, Source = null };
+
+    private static string HashOf(DatabaseServerSpec spec)
+    {
+        var settings = spec with { Request = null, Clients = [], DeletionPolicy = null, Parameters = null };
+        var json = JsonSerializer.Serialize(new DatabaseServer { Spec = settings }, DatabaseServer.TypeInfo);
+        return HashOf(json + PostgresParameters.Declared(spec));
+    }
 
     private static string HashOf(string text) =>
         Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)))[..20];
@@ -131,10 +123,23 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
     private string TokenOf(DatabaseServerStatus status) =>
         "t" + HashOf($"{clusterId} {_server.Metadata.Uid} {status.RequestCount}");
 
-    // Applying the settings twice does no harm, so a deploy need not wait for a token.
-    private bool IsNew(DatabaseRequest request) => request.Action != DatabaseAction.Apply
-        ? request.Token == TokenOf(Status)
-        : request.Token != Status.Operation?.Request.Token && request.Token != Status.LastOperation?.Request.Token;
+    // A deploy need not wait for a token, and a manifest that is applied again may bring back an earlier one.
+    private bool IsNew(DatabaseRequest request)
+    {
+        if (request.Action != DatabaseAction.Apply) return request.Token == TokenOf(Status);
+        string?[] known = [Status.Operation?.Request.Token, Status.LastOperation?.Request.Token, Status.AppliedToken];
+        return !known.Contains(request.Token);
+    }
+
+    // The operation keeps its version, also if a tool restores the spec.
+    private DatabaseRequest Pin(DatabaseRequest request)
+    {
+        var spec = _server.Spec;
+        var changesVersion = request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade
+            || (request.Action == DatabaseAction.Restore && spec.Version > world.DataVersion);
+        var needsPin = world.HasLevel8 && changesVersion && request.Version is null;
+        return needsPin ? request with { Version = spec.Version, Image = spec.Image } : request;
+    }
 
     private DatabaseServerStatus Start(DatabaseRequest request)
     {
@@ -145,42 +150,22 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
             status = status with { LastOperation = replaced with { Failure = failure } };
         }
 
-        if (AppliesSettings(request)) return status with { SettingsHash = SettingsHash, RetryTime = null };
-        var interruptsSettings = Status.Operation is { Failure: null } other && AppliesSettings(other.Request);
-        return interruptsSettings ? status with { SettingsHash = null } : status;
-    }
-
-    private string PhaseOf(DatabaseServerStatus status, bool hasFailed, bool acceptsWrites, bool isComplete)
-    {
-        var isChanging = status.Operation is { Request.Action: not DatabaseAction.Repair }
-            || status.SettingsHash != SettingsHash || _server.Spec.Request?.Token == TokenOf(status);
-        if (isChanging) return status.Version is null ? DatabasePhase.Creating : DatabasePhase.Updating;
-        if (hasFailed) return DatabasePhase.Blocked;
-        if (!acceptsWrites) return DatabasePhase.Down;
-        return isComplete ? DatabasePhase.Ready : DatabasePhase.Degraded;
-    }
-
-    private string? Warning(int members)
-    {
-        if (DatabaseMembers.All.Take(members).FirstOrDefault(member => !world.IsUp(member)) is { } down)
+        if (world.HasLevel8 && request is { Action: DatabaseAction.Apply, Token: { } token })
         {
-            return $"pod/{world.PodNameOf(down)} is not ready";
+            status = status with { AppliedToken = token };
         }
 
-        if (world.Primary is null) return "there is no primary";
-        if (Backups().MaxBy(one => one.Metadata.CreationTimestamp) is { Status.Phase: VolumeCopyPhase.Failed } last)
+        if (!DatabaseAction.AppliesSettings(request.Action))
         {
-            return $"the last backup has failed: {last.Status.Message}";
+            var interruptsSettings = Status.Operation is { Failure: null } other
+                && DatabaseAction.AppliesSettings(other.Request.Action);
+            return interruptsSettings ? status with { SettingsHash = null } : status;
         }
 
-        return world.ClaimOf(DatabaseMembers.First) is { } claim ? world.Database.SizeProblemOf(claim) : null;
-    }
-
-    // Earlier backups are of another claim with its name.
-    private IEnumerable<VolumeBackup> Backups()
-    {
-        var claim = world.Snapshot.Find<PersistentVolumeClaim>(world.Database.Claim);
-        return world.Snapshot.All<VolumeBackup>().Where(backup => backup.Spec.Claim == world.Database.Claim
-            && backup.Metadata.CreationTimestamp >= claim?.Metadata.CreationTimestamp);
+        // A retry keeps the failure, which holds until it gets further.
+        var hash = HashOf(DatabaseWorld.TargetOf(_server.Spec, request));
+        var isRetry = request.Token is null && hash == Status.SettingsHash;
+        var lastFailure = isRetry ? Status.SettingsFailure : null;
+        return status with { SettingsHash = hash, RetryTime = null, SettingsFailure = lastFailure };
     }
 }

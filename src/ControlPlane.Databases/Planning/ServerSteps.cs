@@ -46,6 +46,16 @@ internal static class ServerSteps
             Edit(resource, stored, item => world.Own(item));
     }
 
+    /// <summary>Returns the patch that gives the spec the version that an operation has chosen, or null.</summary>
+    public static JsonObject? AdoptVersion(DatabaseWorld world)
+    {
+        var spec = world.Server!.Spec;
+        var target = DatabaseWorld.TargetOf(spec, world.Request);
+        if (target.Version != world.DataVersion || ReferenceEquals(target, spec)) return null;
+        var fields = new JsonObject { ["version"] = target.Version, ["image"] = target.Image, ["patroniImage"] = null };
+        return new JsonObject { ["spec"] = fields };
+    }
+
     /// <summary>Carries out the deletion policy of an object that is being deleted.</summary>
     public static DatabaseStep? Release(DatabaseWorld world, JsonObject server, string clusterId)
     {
@@ -114,8 +124,8 @@ internal static class ServerSteps
     private static DatabaseStep? PublishUrl(DatabaseWorld world)
     {
         var database = world.Declared;
-        var secret = database.NewObject(Secret.Resource, $"{database.Name}-url");
-        var exists = world.Snapshot.Find(Secret.Resource, $"{database.Name}-url") is not null;
+        var secret = database.NewObject(Secret.Resource, database.UrlSecretName);
+        var exists = world.Snapshot.Find(Secret.Resource, database.UrlSecretName) is not null;
         if (world.Credentials is null || (world.IsOfApp && database.Spec.Clients.IsEmpty && !exists)) return null;
         var password = DatabaseCredentials.PasswordOf(world.Credentials);
         var isPostgres = database.Engine == DatabaseEngine.Postgres;

@@ -100,13 +100,14 @@ internal static class VersionSteps
         }
 
         if (target.Version == world.Database.Version) return world.Enter(DatabaseStage.Converging);
-        if (target.Version < world.Database.Version) return new Fail(target.MismatchWith(world.Database.Version));
+        if (target.Version < world.Database.Version) return ClaimSteps.Mismatch(world);
         if ((RequireSingle(world) ?? DeleteAttempt(world)) is { } first) return first;
         var claim = world.FindClaim(target.Claim);
         if (claim.IsTerminating()) return new Wait("the deletion of an earlier attempt");
         if (claim is not null)
         {
-            return new Fail($"claim {target.Claim} exists, and may have rows of its own; to upgrade again, delete it");
+            return new Fail($"claim {target.Claim} exists, and may have rows of its own, so no upgrade replaces it. "
+                + $"To return to it, run: {target.UndoUpgradeCommand}");
         }
 
         return world.SetOf(First) is null ? new Fail("postgres must run with its current version before an upgrade")

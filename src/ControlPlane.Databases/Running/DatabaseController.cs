@@ -31,14 +31,13 @@ internal sealed class DatabaseController : KeyedController<(string Namespace, st
     private readonly ConcurrentDictionary<(string Namespace, string Name), bool> _running = [];
     private readonly Informer _servers;
     private readonly DatabaseRunner _runner;
-    private readonly Func<string> _clusterId;
+    private readonly Func<LeaderState> _leader;
 
-    /// <param name="clusterId">Changes when the cluster is restored from a backup.</param>
-    public DatabaseController(ControllerContext context, DatabaseExec exec, Func<string> clusterId)
+    public DatabaseController(ControllerContext context, DatabaseExec exec, Func<LeaderState> leader)
         : base(context, "database-controller", WorkerCount)
     {
         _runner = new(context.Client, exec, context.Time);
-        _clusterId = clusterId;
+        _leader = leader;
         _servers = context.Informers.For(DatabaseServer.Resource);
         _servers.OnChange(change => Queue.AddAfter((change.Latest.Namespace!, change.Latest.Name), StepPause));
         context.Informers.For(VolumeBackup.Resource).OnChange(change =>
@@ -69,7 +68,8 @@ internal sealed class DatabaseController : KeyedController<(string Namespace, st
         {
             var workerCount = _running.Count(one => one.Key.Namespace == key.Namespace);
             if (workerCount > WorkersPerNamespaceMax) return SyncResult.Done(EventDelay);
-            var sync = new DatabaseServerSync(Context.Client, _runner, _clusterId());
+            var sync = new DatabaseServerSync(
+                Context.Client, _runner, _leader(), happened => Context.Events.Record(Name, happened));
             var delay = await sync.StepAsync(key.Namespace, key.Name, cancellationToken);
             return SyncResult.Done(delay < StepPause ? StepPause : delay);
         }
@@ -97,5 +97,6 @@ internal sealed class DatabaseController : KeyedController<(string Namespace, st
 
     private static bool HasSameState(JsonObject pod, JsonObject before) =>
         JsonNode.DeepEquals(pod["status"], before["status"]) && pod.IsTerminating() == before.IsTerminating()
-        && JsonNode.DeepEquals(pod.At("metadata", "labels"), before.At("metadata", "labels"));
+        && JsonNode.DeepEquals(pod.At("metadata", "labels"), before.At("metadata", "labels"))
+        && pod.Annotation(DatabaseAnnotations.Fault) == before.Annotation(DatabaseAnnotations.Fault);
 }

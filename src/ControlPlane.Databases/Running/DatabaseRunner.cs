@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -9,6 +10,7 @@ using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
@@ -67,6 +69,9 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
         if (isRestoring) await AddAsync(VolumeRestore.Resource);
         if (server is not null) await AddAsync(VolumeBackup.Resource);
         await AddAsync(PersistentVolumeClaim.Resource);
+        if (server is not null) items.AddRange(await ReadForChecksAsync(database, server, items, stop));
+        var isRotated = DatabaseCredentials.IsRotated(first.Find(Secret.Resource, database.Name));
+        var readers = server is not null && isRotated ? await ListReadersAsync(database, operation, stop) : [];
         var now = DateTimeOffset.FromUnixTimeSeconds(time.GetUtcNow().ToUnixTimeSeconds());
         return new(database, new DatabaseSnapshot(items), operation, now)
         {
@@ -74,6 +79,7 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
             NewCertificate = NewCertificate,
             Server = server,
             CanExec = exec is not null,
+            Readers = new DatabaseSnapshot(readers),
         };
 
         async Task AddAsync(ResourceDescriptor resource, string? selector = null)
@@ -125,6 +131,8 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
             case Write write:
                 await WriteAsync(world.Declared, write, stop);
                 return progress;
+            case Attempt attempt:
+                return await AttemptAsync(world, attempt, operation, stop);
             case Batch batch:
                 foreach (var part in batch.Steps) progress = await RunAsync(world, part, progress.Operation, stop);
                 return progress;
@@ -137,6 +145,19 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
                 return Abort(operation, failure.Reason);
             default:
                 return progress with { HasEnded = step is Done };
+        }
+    }
+
+    private async Task<StepOutcome> AttemptAsync(
+        DatabaseWorld world, Attempt attempt, DatabaseOperation operation, CancellationToken stop)
+    {
+        try
+        {
+            return await RunAsync(world, attempt.Step, operation, stop);
+        }
+        catch (ApiException rejection) when (rejection.Status.Code is 400 or 403 or 422)
+        {
+            return await RunAsync(world, attempt.IfRejected(rejection.Status), operation, stop);
         }
     }
 
@@ -186,6 +207,43 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
 
         if (stored is not null) document.Metadata().Restore("resourceVersion", stored.Metadata());
         await client.UpdateAsync(key, null, JsonBytes.Of(document), Query, stop);
+    }
+
+    // The pod of a check has none of the database's labels, which its Service selects.
+    private async Task<List<ResourceObject>> ReadForChecksAsync(
+        DatabaseObjects database, DatabaseServer server, List<ResourceObject> parts, CancellationToken stop)
+    {
+        var found = new List<ResourceObject>();
+        var key = new ResourceKey(Pod.Resource, database.Namespace, database.CheckPodName);
+        var pod = await client.FindAsync(key, stop);
+        var owners = pod?.As<Pod>().Metadata.OwnerReferences;
+        if (owners?.Any(owner => owner.Uid == server.Metadata.Uid) == true) found.Add(pod!);
+        if (server.Status.Operation is null) return found;
+        foreach (var claim in new DatabaseSnapshot(parts).All(PersistentVolumeClaim.Resource).Where(database.Owns))
+        {
+            if (claim.Text("spec", "volumeName") is not [_, ..] name) continue;
+            var volume = await client.FindAsync(new ResourceKey(PersistentVolume.Resource, null, name), stop);
+            if (volume is not null) found.Add(volume);
+        }
+
+        return found;
+    }
+
+    // A namespace can have many pods, so the name is searched for before anything is parsed.
+    private async Task<List<ResourceObject>> ListReadersAsync(
+        DatabaseObjects database, DatabaseOperation operation, CancellationToken stop)
+    {
+        var name = Encoding.UTF8.GetBytes($"\"{database.Name}");
+        var workloads = operation.Request.Action == DatabaseAction.Rotate ? ReaderSteps.Workloads : [];
+        var readers = new List<ResourceObject>();
+        foreach (var resource in workloads.Append(Pod.Resource))
+        {
+            var list = await client.ListAsync(resource, new(database.Namespace), stop);
+            readers.AddRange(
+                list.Items.Where(item => item.Content.Span.IndexOf(name) >= 0 && !database.Owns(item.ToDocument())));
+        }
+
+        return readers;
     }
 
     private async Task<ResourceObject?> FindIfPermittedAsync(ResourceKey key, CancellationToken stop)

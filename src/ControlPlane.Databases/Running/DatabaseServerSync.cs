@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
@@ -16,13 +17,21 @@ using ControlPlane.Databases.Planning;
 
 namespace ControlPlane.Databases.Running;
 
+/// <summary>What the leader knows beyond the API's objects.</summary>
+/// <param name="ClusterId">Changes when the cluster is restored from a backup.</param>
+/// <param name="UnarchivedClaims">Those whose newest commits cannot be recovered, as NAMESPACE/NAME.</param>
+internal sealed record LeaderState(string ClusterId, int VersionFloor, IReadOnlyCollection<string> UnarchivedClaims);
+
 /// <summary>Takes one step for a DatabaseServer, and stores its status. It keeps nothing between calls.</summary>
-/// <param name="clusterId">Changes when the cluster is restored from a backup.</param>
-internal sealed class DatabaseServerSync(IResourceClient client, DatabaseRunner runner, string clusterId)
+internal sealed class DatabaseServerSync(
+    IResourceClient client, DatabaseRunner runner, LeaderState leader, Action<PlanStep.Event> record)
 {
     // Changes of the objects come as events. These intervals serve timeouts, and ConfigMaps, which have no handler.
     private static readonly TimeSpan BusyInterval = TimeSpan.FromSeconds(2), IdleInterval = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan SweepInterval = TimeSpan.FromMinutes(10);
+
+    // No event tells that a pod of another workload is gone.
+    private static readonly TimeSpan ReaderInterval = TimeSpan.FromSeconds(10);
 
     /// <param name="name">Valid for a DatabaseServer, which need not exist.</param>
     /// <returns>The delay before the next call, or null if only a change needs one.</returns>
@@ -34,10 +43,12 @@ internal sealed class DatabaseServerSync(IResourceClient client, DatabaseRunner 
         var spec = server?.Spec ?? new DatabaseServerSpec { Engine = name[(stem.Length + 1)..] };
         var operation = server?.Status.Operation
             ?? DatabasePlanner.Begin(new() { Action = DatabaseAction.Repair }, DatabaseRunner.NewToken(16));
-        var world = await runner.ReadAsync(new DatabaseObjects(stem, @namespace, spec), operation, server, stop);
+        var declared = new DatabaseObjects(stem, @namespace, DatabaseWorld.TargetOf(spec, operation.Request));
+        var world = await runner.ReadAsync(declared, operation, server, stop);
+        world = world with { HasLevel8 = leader.VersionFloor >= 8 };
         if (server is { Metadata.IsBeingDeleted: true })
         {
-            return await RunAsync(world, ServerSteps.Release(world, stored!.ToDocument(), clusterId), stop);
+            return await RunAsync(world, ServerSteps.Release(world, stored!.ToDocument(), leader.ClusterId), stop);
         }
 
         // Read last, so that no write of the lock's holder is taken for damage.
@@ -45,7 +56,7 @@ internal sealed class DatabaseServerSync(IResourceClient client, DatabaseRunner 
         if (stored is not null) return await AdvanceAsync(world, stored, stop);
         var isRetired = world.Claims.Any(claim => claim.Annotation(DatabaseAnnotations.DeleteAfter) is not null);
         if (!isRetired) return null;
-        var sweep = ServerSteps.Sweep(world, clusterId, await IsInUseAsync(world.Declared, stop));
+        var sweep = ServerSteps.Sweep(world, leader.ClusterId, await IsInUseAsync(world.Declared, stop));
         return await RunAsync(world, sweep, stop) ?? SweepInterval;
     }
 
@@ -59,7 +70,7 @@ internal sealed class DatabaseServerSync(IResourceClient client, DatabaseRunner 
 
     private async Task<TimeSpan?> AdvanceAsync(DatabaseWorld world, ResourceObject stored, CancellationToken stop)
     {
-        var progress = new ServerProgress(world, clusterId);
+        var progress = new ServerProgress(world, leader.ClusterId);
         var status = progress.Begin();
         if (status is null && ServerSteps.IsDestroyed(world))
         {
@@ -78,24 +89,78 @@ internal sealed class DatabaseServerSync(IResourceClient client, DatabaseRunner 
         }
 
         var delay = TimeSpan.Zero;
+        DatabaseOperation? ended = null;
         if (status is null && world.Server!.Status.Operation is null)
         {
             status = progress.Inspect();
-            if (status.Operation is null) delay = RestOf(status, world.Now);
+            if (status.Operation is null) delay = RestOf(status, world);
         }
         else if (status is null)
         {
             var outcome = await runner.RunAsync(world, DatabasePlanner.Next(world), stop);
             if (outcome.IsWaiting) delay = BusyInterval;
-            status = outcome.HasEnded ? progress.End(outcome.Operation)
+            if (outcome.HasEnded) ended = outcome.Operation;
+            status = ended is not null ? progress.End(ended)
                 : world.Server!.Status with { Operation = outcome.Operation };
         }
 
-        return await TrySaveAsync(stored, progress.Describe(status, rejection), stop) ? delay : TimeSpan.Zero;
+        var isUnarchived = leader.UnarchivedClaims.Contains($"{stored.Namespace}/{world.Database.Claim}");
+        status = progress.Describe(status, rejection, isUnarchived);
+        var patch = ended is null ? null : ServerSteps.AdoptVersion(world);
+        var current = patch is null ? stored : await TryPatchAsync(stored, patch, stop);
+        if (current is null || !await TrySaveAsync(current, status, stop)) return TimeSpan.Zero;
+        RecordEvents(stored, status, ended);
+        return delay;
     }
 
-    private static TimeSpan RestOf(DatabaseServerStatus status, DateTimeOffset now) =>
-        (status.RetryTime ?? status.RepairTime) is { } due && due > now ? due - now : IdleInterval;
+    private static TimeSpan RestOf(DatabaseServerStatus status, DatabaseWorld world)
+    {
+        var idle = ReaderSteps.StalePodsOf(world).Count > 0 ? ReaderInterval : IdleInterval;
+        DateTimeOffset?[] times = [status.RetryTime, status.RepairTime, world.Now + idle];
+        return times.Where(time => time > world.Now).Min()!.Value - world.Now;
+    }
+
+    /// <returns>Null if the object has changed. If a policy rejects the patch, the status names the remedy.</returns>
+    private async Task<ResourceObject?> TryPatchAsync(ResourceObject stored, JsonObject patch, CancellationToken stop)
+    {
+        patch["metadata"] = new JsonObject { ["resourceVersion"] = $"{stored.ResourceVersion}" };
+        try
+        {
+            return await client.MergePatchAsync(stored.Key, patch, stop);
+        }
+        catch (ApiException failure) when (failure.Status.Code is 400 or 403 or 404 or 409 or 422)
+        {
+            return failure.Status.Code is 404 or 409 ? null : stored;
+        }
+    }
+
+    // Retries and repairs are recorded only when their result changes.
+    private void RecordEvents(ResourceObject stored, DatabaseServerStatus status, DatabaseOperation? ended)
+    {
+        var before = stored.As<DatabaseServer>().Status;
+        var isRetry = status is { Operation.Request.Action: DatabaseAction.Apply, SettingsFailure: not null };
+        if (status.Operation is { Request.Action: not DatabaseAction.Repair } begun
+            && begun.Id != before.Operation?.Id && !isRetry)
+        {
+            Record("Normal", "OperationStarted", $"{begun.Request.Action} has started");
+        }
+
+        if (ended is null) return;
+        var isRepair = ended.Request.Action == DatabaseAction.Repair;
+        var known = isRepair ? before.RepairFailure : before.SettingsFailure;
+        if (ended.Failure is not null && (ended.Request.Token is not null || ended.Failure != known))
+        {
+            Record("Warning", "OperationFailed", $"{ended.Request.Action} has failed: {ended.Failure}");
+        }
+        else if (ended.Failure is null && !(isRepair && ended.Notes.IsEmpty))
+        {
+            var summary = string.Join("; ", ended.Notes.Insert(0, $"{ended.Request.Action} has succeeded"));
+            Record("Normal", "OperationSucceeded", summary);
+        }
+
+        void Record(string type, string reason, string message) =>
+            record(new PlanStep.Event(stored.Key, stored.Uid, null, type, reason, message));
+    }
 
     private async Task<TimeSpan?> RunAsync(DatabaseWorld world, DatabaseStep? step, CancellationToken stop)
     {

@@ -13,9 +13,6 @@ internal static class DatabaseProblems
 
     private const string Stopped = "is stopped";
 
-    // A member's monitor sets it on its pod.
-    private const string FaultAnnotation = "controlplane.dev/database-fault";
-
     // A rolling restart or a failover takes less.
     private static readonly TimeSpan Delay = TimeSpan.FromMinutes(2);
 
@@ -45,9 +42,6 @@ internal static class DatabaseProblems
     public static bool IsOutage(ClusterProblem problem, ClusterSnapshot cluster) =>
         problem.Rank == ProblemRank.ServiceDown && problem.About.Resource == StatefulSet.Resource
         && cluster.WorkloadOf(problem.About)?.Item.Metadata.Labels?.ContainsKey(AppLabels.Database) == true;
-
-    /// <summary>Returns why a member could not commit, such as "its disk is full", or null.</summary>
-    public static string? FaultOf(ObjectMeta pod) => pod.Annotations?.GetValueOrDefault(FaultAnnotation);
 
     /// <summary>Returns null unless the StatefulSet or pod is a member.</summary>
     public static string? RebuildCommandOf(ObjectMeta part) => DatabaseMembers.MemberOf(part) is { } member
@@ -79,15 +73,16 @@ internal static class DatabaseProblems
         List<WorkItem> members, ILookup<ResourceKey, ClusterProblem> causes, DateTimeOffset now)
     {
         var ready = members.SelectMany(one => one.Pods).Where(pod => pod is { IsReady: true, IsAlive: true }).ToList();
-        var faults = ready.ToLookup(pod => DatabaseMembers.MemberOf(pod.Metadata), pod => FaultOf(pod.Metadata));
+        var faults = ready.ToLookup(
+            pod => DatabaseMembers.MemberOf(pod.Metadata), pod => DatabaseMembers.FaultOf(pod.Metadata));
         var missing = DatabaseMembers.All.Where(member => !faults[member].Contains(null)).ToList();
         var primary = DatabaseMembers.PrimaryOf(ready);
-        var hasPrimary = primary is not null && FaultOf(primary.Metadata) is null;
+        var hasPrimary = primary is not null && DatabaseMembers.FaultOf(primary.Metadata) is null;
         var isPaused = members.SelectMany(one => one.Pods).Any(pod => IsPaused(pod.Metadata));
         var isComplete = hasPrimary && missing.Count == 0;
         if (isComplete && !isPaused) return null;
 
-        var acceptsWrites = hasPrimary && missing.Count <= 1;
+        var acceptsWrites = DatabaseMembers.AcceptWrites(ready);
         var sentences = missing.ConvertAll(member => faults[member].FirstOrDefault() is { } fault
             ? $"Member {member}: {fault}." : $"Member {member} is not ready.");
         if (primary is null) sentences.Add("There is no primary.");

@@ -113,6 +113,8 @@ internal static class WarningReasons
             ["FailedAttachmentCheck", "FailedUnMount", "FailedVolumeStats"],
         ["the task is replaced without counting as a failure, and job list shows why it waits"] =
             ["FilesUnavailable", "OutOfResultSpace"],
+        ["a failed change or repair is a problem of the DatabaseServer, and a failed request has its condition"] =
+            ["OperationFailed"],
         ["the framework still gets regular offers"] = ["NoRevocableOffers"],
         ["the restore or move has it in its status, which its command and apply --wait report"] =
             ["VolumeMoveIncomplete", "VolumeMoveProblem", "VolumeRestoreIncomplete", "VolumeRestoreProblem"],

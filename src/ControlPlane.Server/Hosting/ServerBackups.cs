@@ -19,6 +19,7 @@ internal sealed class ServerBackups
     private readonly ApiServerHost _api;
     private readonly OpenedStore _opened;
     private readonly BackupOwnerRecord _owners;
+    private VolumeBackupMetrics? _metrics;
 
     public ServerBackups(ApiServerHost api, OpenedStore opened, ServerSettings settings, ILogger log)
     {
@@ -43,11 +44,15 @@ internal sealed class ServerBackups
 
     public HistoryListing Histories { get; }
 
+    /// <inheritdoc cref="VolumeBackupMetrics.FailingArchives"/>
+    public IReadOnlyList<string> FailingArchives => _metrics?.FailingArchives ?? [];
+
     /// <summary>Returns the factories of the leader's controllers. Call it once.</summary>
     public IEnumerable<Func<ControllerContext, IController>> ControllersOf(PkiDirectory identity, ILogger log)
     {
         yield return context => new HoldController(context);
         var metrics = new VolumeBackupMetrics(_api.Metrics);
+        _metrics = metrics;
         yield return context => new VolumeCopyController(context, _api, Configuration, _owners, Directories, metrics);
         yield return UnlessHeld(context => new OwnerHeartbeat(Configuration, _owners, Directories, context));
         if (_opened.Member is not { } member) yield break;

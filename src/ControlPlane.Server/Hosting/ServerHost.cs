@@ -70,7 +70,8 @@ internal sealed class ServerHost : IAsyncDisposable
         others.Add(_backups.UnlessHeld(
             context => new NotificationController(context, _access, surveys, () => api.Kinds)));
         others.AddRange(_backups.ControllersOf(identity, log));
-        others.Add(context => new DatabaseController(context, new DatabaseHooks(api).ExecAsync, () => opened.Id));
+        others.Add(context => new DatabaseController(context, new DatabaseHooks(api).ExecAsync, () =>
+            new LeaderState(opened.Id, opened.Member?.VersionFloor ?? VersionLevel.Current, _backups.FailingArchives)));
         var caches = new SharedCaches(api.Client, TimeProvider.System, log.For("controllers"));
         Task LeadAsync(long term, CancellationToken ended) => new ControllerRuntime(
             api.Client.InTerm(term),

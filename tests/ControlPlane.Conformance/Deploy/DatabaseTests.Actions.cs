@@ -97,10 +97,10 @@ public sealed partial class DatabaseTests
     private async Task FailDeployAsync() =>
         Assert.Contains("previous settings", await DeployAsync(Settings(", image: tools"), 1));
 
-    // The quota rejects the new pod.
+    // A scratch server has no background workers, so only the real one fails on this.
     private async Task KillDeployAsync()
     {
-        WriteApp(Settings(", memory: 1Ti"));
+        WriteApp(Settings(", parameters: {max_worker_processes: 262143}"));
         await RunAsync($"controlplane deploy & kubectl wait --for delete {DatabasePod} {TestTimeout.Flag}; kill -9 $!");
     }
 

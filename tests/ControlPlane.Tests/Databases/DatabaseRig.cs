@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
@@ -48,6 +49,12 @@ internal sealed class DatabaseRig
 
     public string ClusterId { get; set; } = "first";
 
+    public List<string> UnarchivedClaims { get; } = [];
+
+    public List<PlanStep.Event> Events { get; } = [];
+
+    public Action? BeforeStep { get; set; }
+
     public string? RejectedName { get; set; }
 
     public DatabaseServer? Server => Api.Find(Key)?.As<DatabaseServer>();
@@ -81,6 +88,23 @@ internal sealed class DatabaseRig
 
     public void Patch(string members) => Api.Patch(Key, TestPipeline.Parse(members));
 
+    public Task ChangeAsync(string fields)
+    {
+        Apply(fields);
+        return SettleAsync();
+    }
+
+    /// <param name="action">With its other fields.</param>
+    public Task RequestAsync(string fields, string action) =>
+        ChangeAsync($"{fields}, request: {{token: {Status.RequestToken}, action: {action}}}");
+
+    /// <summary>Lets every retry become due.</summary>
+    public Task RetryAsync()
+    {
+        Time.Advance(TimeSpan.FromMinutes(2));
+        return SettleAsync();
+    }
+
     /// <summary>Steps the controller until neither it nor the simulation changes anything.</summary>
     public async Task SettleAsync()
     {
@@ -88,8 +112,10 @@ internal sealed class DatabaseRig
         for (var steps = 0; quietSteps < 8; steps++)
         {
             if (steps > StepsMax) Assert.Fail($"it does not converge: {Describe()}");
+            BeforeStep?.Invoke();
             var revision = Api.Revision;
-            var sync = new DatabaseServerSync(Api, _runner, ClusterId);
+            var sync = new DatabaseServerSync(
+                Api, _runner, new LeaderState(ClusterId, Api.VersionFloor, UnarchivedClaims), Events.Add);
             try
             {
                 var delay = await sync.StepAsync("ns", Key.Name, default);

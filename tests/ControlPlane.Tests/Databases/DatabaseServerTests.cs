@@ -39,6 +39,8 @@ public sealed class DatabaseServerTests
     [InlineData("source: {}", "spec.source.backup")]
     [InlineData("source: {backup: shop.postgres-16.at-latest}", "not a backup of a postgres-17 database")]
     [InlineData("source: {backup: shop.postgres-17.at-latest, backupNamespace: gone}", "does not exist")]
+    [InlineData("request: {token: a, action: Rotate, version: 18}", "spec.request.version")]
+    [InlineData("request: {token: a, action: Upgrade, image: b}", "spec.request.image")]
     [InlineData("request: {token: a, action: Repair}", "spec.request.action")]
     public void An_invalid_field_is_named(string fields, string message) =>
         Assert.Contains(message, Assert.Throws<ApiException>(() => new DatabaseRig().Apply(fields)).Message);
@@ -62,7 +64,7 @@ public sealed class DatabaseServerTests
         var writes = rig.Api.AttemptedWrites.Count;
         await rig.SettleAsync();
         Assert.Empty(rig.Api.AttemptedWrites.Skip(writes));
-        await ChangeAsync(rig, "cpu: 1, version: 18");
+        await rig.ChangeAsync("cpu: 1, version: 18");
         Assert.Null(rig.Postgres.Find(NetworkPolicyView.Resource, $"{Name}-clients"));
         Assert.Contains("the data is of version 17", rig.Status.Message);
         Assert.Equal(1, rig.Postgres.StartCount);
@@ -76,12 +78,12 @@ public sealed class DatabaseServerTests
     {
         var rig = await DatabaseRig.StartAsync(before);
         var claims = rig.Claims;
-        await ChangeAsync(rig, after);
+        await rig.ChangeAsync(after);
         Assert.Contains("no postgres", rig.Status.Message);
         Assert.Null(rig.Status.RetryTime);
         Assert.Equal(claims, rig.Claims);
         rig.AssertWritable();
-        await ChangeAsync(rig, before);
+        await rig.ChangeAsync(before);
         Assert.Equal(DatabasePhase.Ready, rig.Status.Phase);
     }
 
@@ -90,7 +92,7 @@ public sealed class DatabaseServerTests
     {
         var rig = await DatabaseRig.StartAsync();
         rig.Postgres.Unschedulable.UnionWith([$"{Name}-b-0", $"{Name}-c-0"]);
-        await ChangeAsync(rig, "replicas: 3");
+        await rig.ChangeAsync("replicas: 3");
         Assert.Contains("is not scheduled", rig.Status.Message);
         Assert.Equal("17", rig.Claims);
         rig.AssertWritable();
@@ -100,7 +102,7 @@ public sealed class DatabaseServerTests
     public async Task A_rejected_write_is_reported_and_tried_again()
     {
         var rig = new DatabaseRig { RejectedName = "shop.postgres-17" };
-        await ChangeAsync(rig, "");
+        await rig.ChangeAsync("");
         Assert.Contains("exceeded quota", rig.Status.Message);
         rig.RejectedName = null;
         rig.Time.Advance(TimeSpan.FromMinutes(1));
@@ -113,7 +115,7 @@ public sealed class DatabaseServerTests
     {
         var rig = new DatabaseRig();
         rig.Api.Create(Secret.Resource, TestPipeline.Parse($"metadata: {{name: {Name}}}"));
-        await ChangeAsync(rig, "");
+        await rig.ChangeAsync("");
         Assert.Contains("does not belong to this database", rig.Status.Message);
         Assert.Empty(rig.Api.All(StatefulSet.Resource));
     }
@@ -126,7 +128,7 @@ public sealed class DatabaseServerTests
         rig.Postgres.ForgetRows();
         rig.Api.Delete(rig.Api.All(PersistentVolumeClaim.Resource).Single().Key);
         await rig.SettleAsync();
-        await ChangeAsync(rig, "");
+        await rig.ChangeAsync("");
         Assert.Contains("claim shop.postgres-17 is missing", rig.Status.Message);
         Assert.Equal("", rig.Claims);
     }
@@ -157,10 +159,10 @@ public sealed class DatabaseServerTests
     {
         var rig = await DatabaseRig.StartAsync("replicas: 3");
         rig.ClusterId = "restored";
-        await RequestAsync(rig, "replicas: 3", "Restore, backup: shop.postgres-17.at-latest");
+        await rig.RequestAsync("replicas: 3", "Restore, backup: shop.postgres-17.at-latest");
         Assert.Empty(rig.Api.All(VolumeRestore.Resource));
         rig.Postgres.FailsRestores = true;
-        await RequestAsync(rig, "replicas: 3", "Restore, backup: shop.postgres-17.at-latest");
+        await rig.RequestAsync("replicas: 3", "Restore, backup: shop.postgres-17.at-latest");
         Assert.Equal("as told", rig.Status.LastOperation?.Failure);
         rig.AssertWritable();
 
@@ -181,7 +183,7 @@ public sealed class DatabaseServerTests
         rig.Api.Create(VolumeBackup.Resource,
             TestPipeline.Parse("metadata: {name: of-redis}, spec: {claim: shop.redis-7}"));
         var error = await Assert.ThrowsAsync<ApiException>(
-            () => RequestAsync(rig, "replicas: 1", $"Restore, backup: {backup}"));
+            () => rig.RequestAsync("replicas: 1", $"Restore, backup: {backup}"));
         Assert.Contains("is not a backup of a postgres-17 database", error.Message);
     }
 
@@ -189,10 +191,10 @@ public sealed class DatabaseServerTests
     public async Task A_request_archives_the_last_commits_first_and_fails_if_the_result_does_not_open()
     {
         var rig = await DatabaseRig.StartAsync();
-        await RequestAsync(rig, "version: 18", "Upgrade");
+        await rig.RequestAsync("version: 18", "Upgrade");
         Assert.Equal(1, rig.Postgres.FlushCount);
         rig.Postgres.IsClosed = true;
-        await RequestAsync(rig, "version: 18", "Restore, backup: shop.postgres-18.at-latest");
+        await rig.RequestAsync("version: 18", "Restore, backup: shop.postgres-18.at-latest");
         Assert.Equal(2, rig.Postgres.FlushCount);
         Assert.Contains("cannot be opened", rig.Status.LastOperation?.Failure);
     }
@@ -203,7 +205,7 @@ public sealed class DatabaseServerTests
         const string Source = "source: {backup: shop.postgres-17.at-latest, backupNamespace: default}";
         var rig = new DatabaseRig();
         rig.Postgres.FailsRestores = true;
-        await ChangeAsync(rig, Source);
+        await rig.ChangeAsync(Source);
         Assert.Contains("cannot restore spec.source: as told", rig.Status.Message);
         Assert.Equal("", rig.Claims);
 
@@ -221,10 +223,10 @@ public sealed class DatabaseServerTests
         rig.Delete();
         rig.Postgres.LoseClaims();
         await rig.SettleAsync();
-        await ChangeAsync(rig, Source);
+        await rig.ChangeAsync(Source);
         Assert.Contains("claim shop.postgres-17 is missing", rig.Status.Message);
         Assert.Equal(1, rig.Postgres.RestoreCount);
-        await RequestAsync(rig, Source, "Restore, backup: shop.postgres-17.at-latest");
+        await rig.RequestAsync(Source, "Restore, backup: shop.postgres-17.at-latest");
         rig.AssertWritable();
     }
 
@@ -234,7 +236,7 @@ public sealed class DatabaseServerTests
         var rig = await DatabaseRig.StartAsync();
         rig.Postgres.LoseClaims();
         await rig.SettleAsync();
-        await RequestAsync(rig, "version: 17", "Restore, backup: shop.postgres-17.at-latest");
+        await rig.RequestAsync("version: 17", "Restore, backup: shop.postgres-17.at-latest");
         var claim = rig.Postgres.Find(PersistentVolumeClaim.Resource, "shop.postgres-17");
         Assert.Contains("backup-schedule", $"{claim.At("metadata", "annotations")}");
     }
@@ -244,7 +246,7 @@ public sealed class DatabaseServerTests
     {
         var rig = await DatabaseRig.StartAsync();
         rig.Postgres.Unschedulable.Add(SimulatedPostgres.FirstPod);
-        await RequestAsync(rig, "version: 18", "Upgrade");
+        await rig.RequestAsync("version: 18", "Upgrade");
         Assert.Contains("is not scheduled", rig.Status.LastOperation?.Failure);
         var claim = rig.Postgres.Find(PersistentVolumeClaim.Resource, "shop.postgres-18");
         Assert.Contains("backup-schedule", $"{claim.At("metadata", "annotations")}");
@@ -254,15 +256,15 @@ public sealed class DatabaseServerTests
     public async Task An_upgrade_that_fails_changes_nothing_and_one_that_works_can_be_undone()
     {
         var rig = await DatabaseRig.StartAsync();
-        await RequestAsync(rig, "version: 18, image: broken", "Upgrade");
+        await rig.RequestAsync("version: 18, image: broken", "Upgrade");
         Assert.Equal("17", rig.Claims);
         rig.AssertWritable();
-        await RequestAsync(rig, "version: 18", "Upgrade");
+        await rig.RequestAsync("version: 18", "Upgrade");
         Assert.Equal(18, rig.Status.Version);
         rig.Api.AfterWrite = _ => rig.Postgres.Expect("shop.postgres-17");
-        await RequestAsync(rig, "version: 17", "UndoUpgrade");
+        await rig.RequestAsync("version: 17", "UndoUpgrade");
         Assert.Equal(17, rig.Status.Version);
-        await RequestAsync(rig, "version: 18", "Upgrade");
+        await rig.RequestAsync("version: 18", "Upgrade");
         Assert.Contains("may have rows of its own", rig.Status.Message);
         rig.AssertWritable();
     }
@@ -352,17 +354,8 @@ public sealed class DatabaseServerTests
 
         await rig.SettleAsync();
         Assert.All(rig.Postgres.All(StatefulSet.Resource), set => Assert.True(DatabaseTemplate.IsOutdated(set)));
-        await RequestAsync(rig, fields, "Rotate");
+        await rig.RequestAsync(fields, "Rotate");
         Assert.All(rig.Postgres.All(StatefulSet.Resource), set => Assert.False(DatabaseTemplate.IsOutdated(set)));
         rig.AssertWritable();
-    }
-
-    private static Task RequestAsync(DatabaseRig rig, string fields, string action) =>
-        ChangeAsync(rig, $"{fields}, request: {{token: {rig.Status.RequestToken}, action: {action}}}");
-
-    private static Task ChangeAsync(DatabaseRig rig, string fields)
-    {
-        rig.Apply(fields);
-        return rig.SettleAsync();
     }
 }

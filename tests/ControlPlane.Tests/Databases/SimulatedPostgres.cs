@@ -12,6 +12,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Databases.Planning;
@@ -25,7 +26,7 @@ namespace ControlPlane.Tests.Databases;
 /// </summary>
 internal sealed class SimulatedPostgres(TestApi api, Random random)
 {
-    public const string Name = "shop-postgres", FirstPod = "shop-postgres-0";
+    public const string Name = "shop-postgres", FirstPod = "shop-postgres-0", CheckPod = "shop-postgres-check";
 
     private static readonly ResourceDescriptor[] Kinds =
     [
@@ -63,6 +64,9 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
 
     /// <summary>The pods that get no node.</summary>
     public HashSet<string> Unschedulable { get; } = [];
+
+    /// <summary>The memory that each node has beyond that of its pods.</summary>
+    public string FreeMemory { get; set; } = "1Gi";
 
     /// <summary>A standby that receives no rows.</summary>
     public string? Lagging { get; set; }
@@ -213,6 +217,7 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
             pod.Annotate("history", MemberTemplate.HistoryOf(set));
             var image = MemberTemplate.ContainerOf(set).Text("image");
             pod["spec"] = Parse($$"""{'containers': [{'name': 'postgres', 'image': '{{image}}'}]}""");
+            pod.Items("spec", "containers").Single().Restore("resources", MemberTemplate.ContainerOf(set));
             if (!Unschedulable.Contains(name)) pod["spec"]!["nodeName"] = name;
             api.Create(Pod.Resource, pod);
         }
@@ -243,8 +248,10 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
 
         foreach (var pod in All(Pod.Resource))
         {
+            if (pod.At("metadata", "labels", "reader") is not null) continue;
             if (pod.IsTerminating()) Remove(NameOf(pod));
             else if (NameOf(pod) == $"{Name}-upgrade") Upgrade(pod);
+            else if (NameOf(pod) == CheckPod) Check(pod);
             else if (pod.Text("spec", "nodeName") != "" && !_instances.ContainsKey(NameOf(pod))) Start(pod);
         }
     }
@@ -270,6 +277,29 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
 
         Disk? Mounted(string name) => DiskOf(Find(PersistentVolumeClaim.Resource, pod.Items("spec", "volumes")
             .Single(one => one.Text("name") == name).Text("persistentVolumeClaim", "claimName")));
+    }
+
+    // The image "broken" fails only on the real data.
+    private void Check(JsonObject pod)
+    {
+        var container = pod.Items("spec", "containers").Single();
+        if (Quantity.Parse(container.Text("resources", "requests", "memory")) > Quantity.Parse(FreeMemory))
+        {
+            Patch(Pod.Resource, CheckPod, "{'status': {'conditions': [{'type': 'PodScheduled', 'status': 'False', "
+                + "'reason': 'Unschedulable', 'message': 'no memory'}]}}");
+            return;
+        }
+
+        if (pod.Text("spec", "nodeName") == "") api.Bind(api.Find<Pod>("ns", CheckPod)!, "node");
+        var (phase, state) = container.Text("image") switch
+        {
+            "absent" => ("Pending", "'waiting': {'reason': 'ErrImagePull', 'message': 'not found'}"),
+            "wrong" => ("Failed", "'terminated': {'exitCode': 1, 'message': 'the image has no postgres'}"),
+            _ => ("Succeeded", "'terminated': {'exitCode': 0}"),
+        };
+        Patch(Pod.Resource, CheckPod, $$"""
+            {'status': {'phase': '{{phase}}', 'containerStatuses': [{'name': 'check', 'state': { {{state}} } }]} }
+            """);
     }
 
     // As postgres-start.sh and postgres-member.sh.

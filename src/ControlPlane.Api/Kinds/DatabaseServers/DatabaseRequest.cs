@@ -1,3 +1,5 @@
+using ControlPlane.Api.Facts;
+
 namespace ControlPlane.Api.Kinds.DatabaseServers;
 
 /// <summary>An operation on a database.</summary>
@@ -21,8 +23,12 @@ internal sealed record DatabaseRequest
     /// <summary>Whether a member's data from before a restore may be deleted, in a Rebuild or a Restore.</summary>
     public bool? Discard { get; init; }
 
-    /// <summary>For Restart: the image to run until spec.image changes, such as a newer digest of its tag.</summary>
+    /// <summary>For Restart: the image to run until spec.image changes. With version: that version's image.</summary>
     public string? Image { get; init; }
+
+    /// <summary>For Upgrade and UndoUpgrade: the major version. Defaults to spec.version, with spec.image.</summary>
+    [Field(Since = 8)]
+    public int? Version { get; init; }
 }
 
 /// <summary>The values of <see cref="DatabaseRequest.Action"/>.</summary>
@@ -34,4 +40,6 @@ internal static class DatabaseAction
 
     /// <summary>Recreates missing objects, and finishes an interrupted change. Only the controller starts it.</summary>
     public const string Repair = "Repair";
+
+    public static bool AppliesSettings(string action) => action is Apply or Upgrade or UndoUpgrade;
 }

@@ -19,7 +19,7 @@ internal sealed class DatabaseServerRules() : KindRules(hasStatus: true, hasGene
     private static readonly (string Field, string Action)[] RequestFields =
     [
         ("backup", DatabaseAction.Restore), ("backupNamespace", DatabaseAction.Restore),
-        ("member", DatabaseAction.Rebuild), ("image", DatabaseAction.Restart),
+        ("member", DatabaseAction.Rebuild),
     ];
 
     // After a change of the spec, observedGeneration shows that the condition is out of date.
@@ -120,6 +120,17 @@ internal sealed class DatabaseServerRules() : KindRules(hasStatus: true, hasGene
         if (action == DatabaseAction.Rebuild) request.RequireOneOf("member", "a", "b", "c");
         request.Syntax("backupNamespace", ObjectNames.Dns1123LabelProblem);
         request.Syntax("image", ImageProblem);
+        request.Between("version", DatabaseSyntax.PostgresVersionMin, 999);
+        if (request.Has("version") && action is not (DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade))
+        {
+            request.Forbidden("version", "only the actions Upgrade and UndoUpgrade have this field; remove it");
+        }
+
+        if (request.Has("image") && action != DatabaseAction.Restart && !request.Has("version"))
+        {
+            request.Forbidden("image", "only the action Restart, and a request with a version, have this field");
+        }
+
         if (request.Has("discard") && action is not (DatabaseAction.Rebuild or DatabaseAction.Restore))
         {
             request.Forbidden("discard", "only the actions Rebuild and Restore have this field; remove it");

@@ -32,7 +32,7 @@ internal sealed record DatabaseServerStatus
     /// <summary>The start of the last backup that succeeded.</summary>
     public DateTimeOffset? LastBackupTime { get; init; }
 
-    /// <summary>Ready is true while the settings are applied and the database accepts writes.</summary>
+    /// <summary>Ready, Serving, Applied, RequestSucceeded and Recoverable. Ready needs the next two.</summary>
     [Field(Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 
@@ -62,6 +62,14 @@ internal sealed record DatabaseServerStatus
 
     /// <summary>When a failed repair is tried again.</summary>
     public DateTimeOffset? RepairTime { get; init; }
+
+    /// <summary>The settings that last took effect. Repairs and requests use these.</summary>
+    [Field(Since = 8)]
+    public DatabaseServerSpec? AppliedSpec { get; init; }
+
+    /// <summary>The token of the last Apply request, which does not run again.</summary>
+    [Field(Since = 8)]
+    public string? AppliedToken { get; init; }
 }
 
 /// <summary>The progress of an operation.</summary>
@@ -88,7 +96,7 @@ internal sealed record DatabaseOperation
     /// <summary>Whether it has created standbys, and waits for their copies.</summary>
     public bool? AwaitsCopies { get; init; }
 
-    /// <summary>Whether it has restarted a pod.</summary>
+    /// <summary>True once it has restarted a pod on trial, and false once that pod is ready.</summary>
     public bool? HasRestarted { get; init; }
 
     /// <summary>What it last waited for.</summary>
@@ -103,6 +111,14 @@ internal sealed record DatabaseOperation
     /// <summary>Why it failed. Until it ends, it then only brings the database back.</summary>
     public string? Failure { get; init; }
 
+    /// <summary>The checks that its change has passed or skipped, separated by spaces.</summary>
+    [Field(Since = 8)]
+    public string? Checks { get; init; }
+
+    /// <summary>Whether a check has shown that the same settings would fail again.</summary>
+    [Field(Since = 8)]
+    public bool? IsRejected { get; init; }
+
     /// <summary>Whether another operation must wait for it. Otherwise that one replaces it.</summary>
     [JsonIgnore]
     public bool IsExclusive => Stage != DatabaseStage.Converging;
@@ -114,6 +130,17 @@ internal static class DatabaseStage
     public const string Starting = "Starting", Preparing = "Preparing", Replacing = "Replacing";
 
     public const string Shrinking = "Shrinking", Converging = "Converging";
+}
+
+/// <summary>The types of <see cref="DatabaseServerStatus.Conditions"/>, and the reasons that clients test.</summary>
+internal static class DatabaseCondition
+{
+    public const string Ready = "Ready", Serving = "Serving", Applied = "Applied";
+
+    public const string RequestSucceeded = "RequestSucceeded", Recoverable = "Recoverable";
+
+    /// <summary>The reasons of <see cref="Applied"/> and <see cref="RequestSucceeded"/>.</summary>
+    public const string InProgress = "InProgress", Failed = "Failed", Succeeded = "Succeeded";
 }
 
 /// <summary>The values of <see cref="DatabaseServerStatus.Phase"/>.</summary>

@@ -21,6 +21,15 @@ internal static class DatabaseAnnotations
     /// <summary>On an upgrade's pod: the stopped pod whose capacity it takes over, and returns afterward.</summary>
     public const string StandsInFor = "controlplane.dev/database-stands-in-for";
 
+    /// <summary>On a member's pod: why it could not commit, such as "its disk is full". Its monitor sets it.</summary>
+    public const string Fault = "controlplane.dev/database-fault";
+
+    /// <summary>
+    /// On a DatabaseServer: the token of the last Rotate request, and then the resources of the group <c>apps</c> that
+    /// its requester may patch, separated by spaces. Only admission writes it.
+    /// </summary>
+    public const string MayRestart = "controlplane.dev/database-may-restart";
+
     /// <summary>
     /// On an app's lock: <c>true</c> if its holder leaves the databases to the controller, which otherwise pauses. The
     /// lock of an earlier client lacks it.

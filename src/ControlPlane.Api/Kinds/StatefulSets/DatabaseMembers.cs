@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 
@@ -34,6 +35,17 @@ internal static class DatabaseMembers
     public static string? MemberOf(ObjectMeta metadata) => metadata.Labels?.GetValueOrDefault(MemberLabel);
 
     public static bool IsAdded(ObjectMeta metadata) => MemberOf(metadata) is not (null or First);
+
+    /// <summary>Returns why a member could not commit, such as "its disk is full", or null.</summary>
+    public static string? FaultOf(ObjectMeta pod) => pod.Annotations?.GetValueOrDefault(DatabaseAnnotations.Fault);
+
+    /// <summary>Whether the primary and a standby can commit. Every outlet judges a database by this.</summary>
+    /// <param name="pods">Of one database with replicas.</param>
+    public static bool AcceptWrites(IReadOnlyCollection<Pod> pods)
+    {
+        var wellCount = pods.Count(pod => pod is { IsReady: true, IsAlive: true } && FaultOf(pod.Metadata) is null);
+        return PrimaryOf(pods) is { } primary && FaultOf(primary.Metadata) is null && wellCount > 1;
+    }
 
     /// <summary>Returns the pod that the Service leads to, or null during a failover.</summary>
     /// <param name="pods">Of one database.</param>

@@ -1,0 +1,75 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.DaemonSets;
+using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Secrets;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Resources;
+using ControlPlane.Databases.Objects;
+using static ControlPlane.Databases.Planning.CommonSteps;
+
+namespace ControlPlane.Databases.Planning;
+
+/// <summary>Restarts the workloads that read a database's Secrets after a rotation, and finds what is left.</summary>
+internal static class ReaderSteps
+{
+    /// <summary>Jobs and bare pods are never restarted, because they would lose their work.</summary>
+    public static IReadOnlyList<ResourceDescriptor> Workloads { get; } =
+        [Deployment.Resource, StatefulSet.Resource, DaemonSet.Resource];
+
+    public static DatabaseStep? Restart(DatabaseWorld world)
+    {
+        // Below level 8, a server of an earlier release would let anyone write the grant.
+        if (!world.HasLevel8 || world.Request.Action != DatabaseAction.Rotate) return null;
+        var grant = world.Server!.Metadata.Annotations?.GetValueOrDefault(DatabaseAnnotations.MayRestart)?.Split(' ');
+        if (grant is null || grant[0] != world.Request.Token || !HasPublishedNewPassword(world)) return null;
+        return Workloads.Where(resource => grant.Contains(resource.Plural)).FirstStep(
+            resource => world.Readers.All(resource).FirstStep(workload => Restart(world, resource, workload)));
+    }
+
+    /// <summary>Returns the pods that have had a password in their environment since before its replacement.</summary>
+    public static List<string> StalePodsOf(DatabaseWorld world)
+    {
+        if (!world.Credentials.TryGetTime(out var rotatedAt, "metadata", "creationTimestamp")) return [];
+        var stale = world.Readers.All(Pod.Resource)
+            .Where(pod => !pod.IsTerminating() && NamesSecret(world, SecretsInVariables(pod.Object("spec"))))
+            .Where(pod => pod.Items("status", "containerStatuses").Any(container =>
+                container.TryGetTime(out var startedAt, "state", "running", "startedAt") && startedAt < rotatedAt));
+        return [.. stale.Select(pod => $"pod/{pod.Text("metadata", "name")}")];
+    }
+
+    private static bool HasPublishedNewPassword(DatabaseWorld world)
+    {
+        var uid = world.Credentials.TextOrNull("metadata", "uid");
+        if (uid is null || world.Operation.Subject is null || uid == world.Operation.Subject) return false;
+        var published = world.Snapshot.Find(Secret.Resource, world.Declared.UrlSecretName);
+        return published is null || DatabaseCredentials.PasswordOf(published)
+            == DatabaseCredentials.PasswordOf(world.Credentials!);
+    }
+
+    private static DatabaseStep? Restart(DatabaseWorld world, ResourceDescriptor resource, JsonObject stored)
+    {
+        var pod = stored.Object("spec", "template", "spec");
+        var secrets = SecretsInVariables(pod).Concat(SecretsInVolumes(pod));
+        if (stored.IsTerminating() || !NamesSecret(world, secrets)) return null;
+        var annotation = $"controlplane.dev/rotated-{world.Declared.Name}";
+        var uid = world.Credentials.Text("metadata", "uid");
+        var edit = Edit(resource, stored, workload => workload.Object("spec", "template")!.Annotate(annotation, uid));
+        var label = $"{resource.Kind.Kind.ToLowerInvariant()}/{stored.Text("metadata", "name")}";
+        return edit is null ? null : edit with { Note = $"restarting {label}" };
+    }
+
+    private static bool NamesSecret(DatabaseWorld world, IEnumerable<string> secrets) =>
+        secrets.Any(name => name == world.Declared.Name || name == world.Declared.UrlSecretName);
+
+    private static IEnumerable<string> SecretsInVariables(JsonObject? pod) =>
+        pod.Items("initContainers").Concat(pod.Items("containers")).SelectMany(container =>
+            container.Items("env").Select(variable => variable.Text("valueFrom", "secretKeyRef", "name"))
+                .Concat(container.Items("envFrom").Select(source => source.Text("secretRef", "name"))));
+
+    private static IEnumerable<string> SecretsInVolumes(JsonObject? pod) => pod.Items("volumes").SelectMany(volume =>
+        volume.Items("projected", "sources").Select(source => source.Text("secret", "name"))
+            .Append(volume.Text("secret", "secretName")));
+}
