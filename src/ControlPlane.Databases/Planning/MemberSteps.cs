@@ -66,7 +66,9 @@ internal static class MemberSteps
     {
         if (world.IsRepair || !world.HasStandbySets) return null;
         if (world.Request.Member is { } rebuilt) return world.AwaitStart(rebuilt);
-        return world.Operation.AwaitsCopies == true ? DatabaseMembers.Added.FirstStep(world.AwaitStart) : null;
+        if (world.Operation.AwaitsCopies != true) return null;
+        return DatabaseMembers.Added.FirstStep(world.AwaitStart)
+            ?? (PatroniSteps.IsInFirstCopy(world) ? new Wait("a synchronous standby") : null);
     }
 
     /// <summary>The seed proves that the first member has all rows, so its Secret is deleted last.</summary>
@@ -145,8 +147,11 @@ internal static class MemberSteps
 
         var hasPatroni = world.PodOf(First) is { } pod && DatabaseMembers.MemberOf(pod.Metadata) is not null;
         var history = world.Operation.Id;
+
+        // The controller of an earlier release would never make commits wait for a standby.
+        var commitsAlone = stored is not null && world.HasLevel8;
         var preparation = (hasPatroni ? world.RemovePod(First) : null)
-            ?? PatroniSteps.Reset(world, history)
+            ?? PatroniSteps.Reset(world, history, commitsAlone)
             ?? DatabaseMembers.Added.FirstStep(member => ClaimSteps.CreateFor(world, member));
         if (preparation is not null) return preparation;
         var wanted = FirstMemberOf(world, history);
@@ -158,6 +163,7 @@ internal static class MemberSteps
         PatroniSteps.CreateMissing(world)
         ?? PatroniSteps.SetHistory(world, history, isSeed: false)
         ?? PatroniSteps.SetParameters(world)
+        ?? PatroniSteps.EndFirstCopy(world)
         ?? Select(world, hasStandbys: true)
         ?? DatabaseMembers.Added.FirstStep(member => ClaimSteps.CreateFor(world, member))
         ?? RejoinFirst(world, history)

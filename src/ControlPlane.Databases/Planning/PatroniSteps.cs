@@ -15,6 +15,11 @@ internal static class PatroniSteps
 {
     private const string SettingsAnnotation = "config";
 
+    private const string StrictKey = "synchronous_mode_strict";
+
+    // In Patroni's settings, until the first standby of a conversion is synchronous. It tells that from a user's edit.
+    private const string FirstCopyKey = "controlplane_first_copy";
+
     /// <summary>The ConfigMaps come last, so that they show that the rest exists.</summary>
     public static DatabaseStep? CreateMissing(DatabaseWorld world)
     {
@@ -47,15 +52,30 @@ internal static class PatroniSteps
     }
 
     /// <summary>Forgets the leader and the standbys, and lets a history start. No Patroni may be running.</summary>
-    public static DatabaseStep? Reset(DatabaseWorld world, string history) =>
+    /// <param name="commitsAlone">Whether writes go on until a standby has copied the data.</param>
+    public static DatabaseStep? Reset(DatabaseWorld world, string history, bool commitsAlone = false) =>
         world.Members.ConfigMapNames.FirstStep(name => Edit(ConfigMap.Resource, world.MapOf(name), map =>
         {
             var keys = (map.Object("metadata", "annotations") ?? []).Select(pair => pair.Key).ToList();
             foreach (var key in keys.Where(key => key != SettingsAnnotation)) map.Annotate(key, null);
             if (name != world.Members.ConfigName) return;
             ChangeSettings(map, settings => settings["pause"] = false);
+            ChangeSettings(map, settings => SetFirstCopy(settings, commitsAlone));
             map["data"] = new JsonObject { [MemberObjects.SeedKey] = history, [DatabaseWorld.HistoryKey] = history };
         }));
+
+    /// <summary>Whether the primary commits alone. Patroni promotes no standby that is not synchronous.</summary>
+    public static bool IsInFirstCopy(DatabaseWorld world) =>
+        world.IsFirstAMember && SettingsOf(world).Has(FirstCopyKey);
+
+    /// <summary>Makes every commit wait for a standby, once there is a synchronous one.</summary>
+    public static DatabaseStep? EndFirstCopy(DatabaseWorld world)
+    {
+        var standbys = world.MapOf(world.Members.SyncName).Annotation("sync_standby");
+        if (!IsInFirstCopy(world) || string.IsNullOrEmpty(standbys)) return null;
+        return Edit(ConfigMap.Resource, world.PatroniConfig,
+            map => ChangeSettings(map, settings => SetFirstCopy(settings, false)));
+    }
 
     /// <param name="isSeed">Whether only the first member may run.</param>
     public static DatabaseStep? SetHistory(DatabaseWorld world, string history, bool isSeed) =>
@@ -96,6 +116,14 @@ internal static class PatroniSteps
         && state.Contains("\"pending_restart\":true", StringComparison.Ordinal));
 
     public static JsonObject SettingsOf(DatabaseWorld world) => Parse(world.PatroniConfig);
+
+    private static void SetFirstCopy(JsonObject settings, bool isFirstCopy)
+    {
+        if (settings.Has(FirstCopyKey) == isFirstCopy) return;
+        settings[StrictKey] = !isFirstCopy;
+        if (isFirstCopy) settings[FirstCopyKey] = true;
+        else settings.Remove(FirstCopyKey);
+    }
 
     private static JsonObject Parse(JsonObject? map) =>
         JsonNode.Parse(map.Annotation(SettingsAnnotation) ?? "{}") as JsonObject ?? [];

@@ -13,6 +13,8 @@ internal sealed class ServerReport(DatabaseWorld world, DatabaseServerStatus sta
 {
     private const int PodsShownMax = 5;
 
+    private const string Uncovered = "the loss of a host is not covered until a standby is synchronous";
+
     /// <summary>Why one of <see cref="ServerSteps"/> has failed, or null.</summary>
     public required string? Rejection { get; init; }
 
@@ -28,8 +30,10 @@ internal sealed class ServerReport(DatabaseWorld world, DatabaseServerStatus sta
 
     private List<string> Members => IsReplicated ? [.. DatabaseMembers.All] : [DatabaseMembers.First];
 
-    private bool AcceptsWrites => IsReplicated
-        ? DatabaseMembers.AcceptWrites([.. Members.Select(world.PodOf).OfType<Pod>()]) : world.Primary is not null;
+    private bool IsInFirstCopy => PatroniSteps.IsInFirstCopy(world);
+
+    private bool AcceptsWrites => !IsReplicated ? world.Primary is not null
+        : DatabaseMembers.AcceptWrites([.. Members.Select(world.PodOf).OfType<Pod>()], IsInFirstCopy);
 
     private bool IsApplying =>
         status.Operation is { } running && DatabaseAction.AppliesSettings(running.Request.Action);
@@ -46,6 +50,7 @@ internal sealed class ServerReport(DatabaseWorld world, DatabaseServerStatus sta
     {
         var phase = Phase();
         var message = Message();
+        if (IsInFirstCopy) message = message is null ? Uncovered : $"{Uncovered}; {message}";
         var isReady = phase is DatabasePhase.Ready or DatabasePhase.Degraded;
         Condition?[] conditions =
         [
@@ -127,9 +132,13 @@ internal sealed class ServerReport(DatabaseWorld world, DatabaseServerStatus sta
         return world.ClaimOf(DatabaseMembers.First) is { } claim ? world.Database.SizeProblemOf(claim) : null;
     }
 
-    private Condition Serving() => AcceptsWrites
-        ? NewCondition(DatabaseCondition.Serving, true, "AcceptsWrites", "it accepts writes")
-        : NewCondition(DatabaseCondition.Serving, false, DatabasePhase.Down, MemberProblem() ?? "it is starting");
+    private Condition Serving()
+    {
+        const string Type = DatabaseCondition.Serving;
+        if (!AcceptsWrites) return NewCondition(Type, false, DatabasePhase.Down, MemberProblem() ?? "it is starting");
+        return IsInFirstCopy ? NewCondition(Type, true, DatabaseCondition.Alone, Uncovered)
+            : NewCondition(Type, true, "AcceptsWrites", "it accepts writes");
+    }
 
     private Condition Applied()
     {

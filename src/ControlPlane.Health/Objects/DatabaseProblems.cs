@@ -2,6 +2,7 @@ using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
 using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Objects;
@@ -59,7 +60,7 @@ internal static class DatabaseProblems
         var merged = new List<ClusterProblem>();
         foreach (var members in databases)
         {
-            if (Diagnose([.. members], causes, cluster.Now) is not { } problem) continue;
+            if (Diagnose([.. members], causes, cluster) is not { } problem) continue;
             replaced.UnionWith(members.Select(one => one.Item.Key));
             var hasCause = members.SelectMany(one => causes[one.Item.Key]).Any(cause => !cause.IsNotice);
             merged.Add(hasCause ? problem : Excuse(problem, [.. members], cluster));
@@ -70,7 +71,7 @@ internal static class DatabaseProblems
     }
 
     private static ClusterProblem? Diagnose(
-        List<WorkItem> members, ILookup<ResourceKey, ClusterProblem> causes, DateTimeOffset now)
+        List<WorkItem> members, ILookup<ResourceKey, ClusterProblem> causes, ClusterSnapshot cluster)
     {
         var ready = members.SelectMany(one => one.Pods).Where(pod => pod is { IsReady: true, IsAlive: true }).ToList();
         var faults = ready.ToLookup(
@@ -82,7 +83,11 @@ internal static class DatabaseProblems
         var isComplete = hasPrimary && missing.Count == 0;
         if (isComplete && !isPaused) return null;
 
-        var acceptsWrites = DatabaseMembers.AcceptWrites(ready);
+        // Only the controller knows that the first copy of a conversion is under way.
+        var first = members[0].Item;
+        var commitsAlone = cluster.DatabaseServers[(first.Key.Namespace, first.Key.Name)]
+            .Any(server => server.Status.Conditions.Find(DatabaseCondition.Serving)?.Reason == DatabaseCondition.Alone);
+        var acceptsWrites = DatabaseMembers.AcceptWrites(ready, commitsAlone);
         var sentences = missing.ConvertAll(member => faults[member].FirstOrDefault() is { } fault
             ? $"Member {member}: {fault}." : $"Member {member} is not ready.");
         if (primary is null) sentences.Add("There is no primary.");
@@ -93,13 +98,12 @@ internal static class DatabaseProblems
         var cause = members.Where(one => missing.Contains(DatabaseMembers.MemberOf(one.Item.Metadata)!))
             .SelectMany(one => causes[one.Item.Key]).FirstOrDefault();
         if (cause is not null) sentences.Add(cause.Reason);
-        var first = members[0].Item;
         var rank = acceptsWrites ? ProblemRank.ServicePartlyDown : ProblemRank.ServiceDown;
         var what = acceptsWrites ? NoStandby : NoWrites;
         var verb = isPaused ? "db restart postgres" : "status";
         var command = $"controlplane app {verb} -n {first.Key.Namespace} -a {AppOf(first.Metadata)}";
         return new(first.Key, rank, isComplete ? NoFailover : what, string.Join(' ', sentences), cause?.Output,
-            command, cause?.Since ?? now)
+            command, cause?.Since ?? cluster.Now)
         {
             Delay = Delay,
             IsStartUnknown = cause is null,

@@ -78,7 +78,18 @@ public sealed partial class DatabaseTests
         await StartReplicasAsync(machineCount: 3);
         await StartWriterAsync(17, "patroni:17");
         Write("../orders.yaml", ServerOf(17, $"{Writers}, image: 'patroni:17', replicas: 3"));
-        await RunAsync($"controlplane apply -f ../orders.yaml; {WaitForOrders}");
+
+        // Without nodes, the standbys stay where a long copy would.
+        const string Others = "-l kubernetes.io/hostname!=$(kubectl get pod -n staging orders-postgres-0 "
+            + "-o jsonpath={.spec.nodeName})";
+        await RunAsync($"kubectl cordon {Others}", isAdmin: true);
+        await RunAsync("controlplane apply -f ../orders.yaml");
+        await PrintsAsync("sleep 1; kubectl get databaseservers", "is not covered .* a node for");
+        await SqlAsync("insert into t values (2)", "-a orders");
+        await RunAsync($"kubectl uncordon {Others}", isAdmin: true);
+        await RunAsync(WaitForOrders);
+        Assert.Matches("\"synchronous_mode_strict\": ?true",
+            await RunAsync("kubectl get cm orders-postgres-config -o jsonpath={.metadata.annotations.config}"));
         await RequestAgainstManifestAsync("action: Rotate");
         await WritesAgainAsync();
     }

@@ -110,6 +110,27 @@ public sealed class DatabaseChangeTests
     }
 
     [Fact]
+    public async Task A_conversion_accepts_writes_until_its_first_standby_and_says_what_is_not_covered()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        rig.Postgres.Unschedulable.UnionWith([$"{Name}-b-0", $"{Name}-c-0"]);
+        rig.BeforeStep = () =>
+        {
+            if (rig.Status.Operation?.WaitingFor != $"a node for pod/{Name}-b-0") return;
+            if (rig.Postgres.Unschedulable.Count == 0) return;
+            rig.AssertWritable();
+            Assert.StartsWith("the loss of a host is not covered", rig.Status.Message);
+            Assert.True(rig.Status.Conditions.IsTrue(DatabaseCondition.Serving));
+            var waiting = rig.Api.All(Pod.Resource).Where(pod => rig.Postgres.Unschedulable.Remove(pod.Name));
+            foreach (var pod in waiting.ToList()) rig.Api.Delete(pod.Key);
+            rig.Postgres.Unschedulable.Clear();
+        };
+        await rig.ChangeAsync(Three);
+        Assert.Null(rig.Status.Message);
+        Assert.True(rig.Postgres.IsStrict);
+    }
+
+    [Fact]
     public async Task An_earlier_failure_does_not_hide_an_outage()
     {
         var rig = await DatabaseRig.StartAsync();

@@ -213,6 +213,7 @@ public sealed class DatabaseSimulationTests
         await rig.SettleAsync();
         rig.AssertWritable();
         Assert.Equal(rig.Status.Members, rig.Status.ReadyMembers);
+        Assert.True(rig.Status.Members == 1 || rig.Postgres.IsStrict, "the primary commits without a standby");
         Assert.InRange(rig.Postgres.RestoreCount - restores, 0, 1);
         var secret = rig.Postgres.Find(Secret.Resource, SimulatedPostgres.Name)!;
         Assert.All(rig.Postgres.All(StatefulSet.Resource),

@@ -71,8 +71,13 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
     /// <summary>A standby that receives no rows.</summary>
     public string? Lagging { get; set; }
 
-    public bool IsPaused =>
-        JsonNode.Parse(Find(ConfigMap.Resource, $"{Name}-config").Annotation("config") ?? "{}").Flag("pause") == true;
+    public bool IsPaused => Settings.Flag("pause") == true;
+
+    /// <summary>Whether a member commits only with a standby.</summary>
+    public bool IsStrict => Settings.Flag("synchronous_mode_strict") != false;
+
+    private JsonNode? Settings =>
+        JsonNode.Parse(Find(ConfigMap.Resource, $"{Name}-config").Annotation("config") ?? "{}");
 
     public List<JsonObject> All(ResourceDescriptor resource) => [.. api.All(resource).Select(DocumentOf)];
 
@@ -365,6 +370,12 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
                     $$"""{'metadata': {'labels': {'{{DatabaseMembers.RoleLabel}}': '{{role}}'} } }""");
             }
 
+            var sync = Find(ConfigMap.Resource, $"{Name}-sync");
+            if (name != _primary && sync is not null && sync.Annotation("sync_standby") is null)
+            {
+                Patch(ConfigMap.Resource, NameOf(sync), "{'metadata': {'annotations': {'sync_standby': 'any'}}}");
+            }
+
             if (pod.IsReady) continue;
             Patch(Pod.Resource, name, "{'status': {'phase': 'Running', 'containerStatuses': null, "
                 + "'conditions': [{'type': 'Ready', 'status': 'True'}]}}");
@@ -380,11 +391,11 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
         var (_, disk, history) = _instances[_primary];
         if (disk.IsSuperseded) return;
         var standbys = Standbys().FindAll(one => one != Lagging);
-        if (history != "" && standbys.Count == 0) return;
+        if (history != "" && standbys.Count == 0 && IsStrict) return;
         Assert.True(disk.Rows!.IsSupersetOf(_expected), "data loss: a server with stale data accepts writes");
         disk.Rows.Add(++RowCount);
         _expected.Add(RowCount);
-        if (history != "") Replicate(standbys[random.Next(standbys.Count)]);
+        if (history != "" && standbys.Count > 0) Replicate(standbys[random.Next(standbys.Count)]);
     }
 
     // Every backup has the first row. Only a real copy may change a claim's volume, so this replaces the claim.

@@ -141,6 +141,9 @@ internal static class DatabaseCondition
 
     /// <summary>The reasons of <see cref="Applied"/> and <see cref="RequestSucceeded"/>.</summary>
     public const string InProgress = "InProgress", Failed = "Failed", Succeeded = "Succeeded";
+
+    /// <summary>The reason of <see cref="Serving"/> until the first standby of a conversion is synchronous.</summary>
+    public const string Alone = "CommitsAlone";
 }
 
 /// <summary>The values of <see cref="DatabaseServerStatus.Phase"/>.</summary>

@@ -41,10 +41,11 @@ internal static class DatabaseMembers
 
     /// <summary>Whether the primary and a standby can commit. Every outlet judges a database by this.</summary>
     /// <param name="pods">Of one database with replicas.</param>
-    public static bool AcceptWrites(IReadOnlyCollection<Pod> pods)
+    /// <param name="commitsAlone">Whether it needs no standby, as during the first copy of a conversion.</param>
+    public static bool AcceptWrites(IReadOnlyCollection<Pod> pods, bool commitsAlone = false)
     {
         var wellCount = pods.Count(pod => pod is { IsReady: true, IsAlive: true } && FaultOf(pod.Metadata) is null);
-        return PrimaryOf(pods) is { } primary && FaultOf(primary.Metadata) is null && wellCount > 1;
+        return PrimaryOf(pods) is { } primary && FaultOf(primary.Metadata) is null && (commitsAlone || wellCount > 1);
     }
 
     /// <summary>Returns the pod that the Service leads to, or null during a failover.</summary>
