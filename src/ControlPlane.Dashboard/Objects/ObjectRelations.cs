@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Selectors;
 using ControlPlane.Health.Objects;
@@ -38,7 +39,7 @@ internal static class ObjectRelations
             .Select(one => IsMissing(one.Key) ? one with { Remark = Missing } : one)
             .Concat(Placement(item, document, cluster)).Concat(children).Concat(Selected(item, document, cluster))
             .Concat(Selectors(item, document, catalog)).Concat(Referrers(item, cluster, catalog))
-            .Concat(DatabaseParts(item))
+            .Concat(DatabaseParts(item, cluster))
             .Where(one => one.Key != item.Key).DistinctBy(one => one.Key);
 
         bool IsMissing(ResourceKey key) => key.Namespace == item.Namespace
@@ -74,15 +75,24 @@ internal static class ObjectRelations
         }
     }
 
-    private static IEnumerable<RelatedObject> DatabaseParts(ResourceObject item)
+    private static IEnumerable<RelatedObject> DatabaseParts(ResourceObject item, ClusterSnapshot cluster)
     {
         if (item.Resource != DatabaseServer.Resource) yield break;
         var server = item.As<DatabaseServer>();
         if (server.Status.Version is not { } version) yield break;
         var claim = $"{DatabaseSyntax.StemOf(item.Name)}.{server.Spec.Engine}-{version}";
         yield return new("Claim", new ResourceKey(PersistentVolumeClaim.Resource, item.Namespace, claim));
-        if (server.Status.Primary is not { } primary) yield break;
-        yield return new("Primary", new ResourceKey(Pod.Resource, item.Namespace, primary));
+        if (server.Status.Primary is { } primary)
+        {
+            yield return new("Primary", new ResourceKey(Pod.Resource, item.Namespace, primary));
+        }
+
+        var backups = cluster.Supporting.Where(one => one.Key.Namespace == item.Namespace)
+            .Where(one => one.View is VolumeBackup backup && backup.Spec.Claim == claim);
+        foreach (var backup in backups.OrderByDescending(one => one.Created))
+        {
+            yield return new("Backups", backup.Key, ((VolumeBackup)backup.View).Status.Phase ?? "");
+        }
     }
 
     // The workloads whose pods a Service, a disruption budget or a network policy selects.

@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Health.Problems;
 
@@ -236,8 +237,7 @@ public sealed class ClusterSnapshot
     public IEnumerable<Pod> PodsOf(ResourceKey key) => ClusterItem.PodsIn(PodItemsOf(key));
 
     /// <summary>Like <see cref="PodsOf"/>, but unordered.</summary>
-    public IEnumerable<ClusterItem> PodItemsOf(ResourceKey key) =>
-        Find(key) is { } item ? SelfAndDescendants(item).Where(part => part.Pod is not null) : [];
+    public IEnumerable<ClusterItem> PodItemsOf(ResourceKey key) => SubtreeAt(key).Where(part => part.Pod is not null);
 
     public static DateTimeOffset TimeOf(Event clusterEvent) =>
         clusterEvent.LastTimestamp ?? clusterEvent.EventTime ?? clusterEvent.Metadata.CreationTimestamp;
@@ -259,8 +259,8 @@ public sealed class ClusterSnapshot
     }
 
     /// <summary>Returns the UIDs of an object and all its descendants.</summary>
-    public IReadOnlySet<string> SubtreeUidsOf(ResourceKey key) => Find(key) is not { } item ? new HashSet<string>()
-        : SelfAndDescendants(item).Select(one => one.Object.Uid).ToHashSet(StringComparer.Ordinal);
+    public IReadOnlySet<string> SubtreeUidsOf(ResourceKey key) =>
+        SubtreeAt(key).Select(one => one.Object.Uid).ToHashSet(StringComparer.Ordinal);
 
     /// <summary>Returns one of the <see cref="Items"/>. Finding a pod takes a scan of all of them.</summary>
     public ClusterItem? Find(ResourceKey key) => key.Resource == Pod.Resource
@@ -297,6 +297,16 @@ public sealed class ClusterSnapshot
         .OrderBy(item => item.Object.Namespace, StringComparer.Ordinal)
         .ThenBy(item => item.Object.Name, StringComparer.Ordinal)
         .Select(SubtreeOf);
+
+    // A DatabaseServer owns its members without being their controller, so each is a workload of its own.
+    private IEnumerable<ClusterItem> SubtreeAt(ResourceKey key)
+    {
+        if (key.Resource != DatabaseServer.Resource) return Find(key) is { } item ? SelfAndDescendants(item) : [];
+        var uid = DatabaseServers[(key.Namespace, key.Name)].FirstOrDefault()?.Metadata.Uid;
+        var members = ItemsOf(StatefulSet.Resource).Where(set => set.Key.Namespace == key.Namespace
+            && set.Metadata.OwnerReferences?.Any(owner => owner.Uid == uid) == true);
+        return members.SelectMany(SelfAndDescendants);
+    }
 
     // Returns an object followed by its descendants. Users can write owner references, so cycles are possible.
     private List<ClusterItem> SelfAndDescendants(ClusterItem item)

@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.Dashboard.Actions;
+using ControlPlane.Dashboard.Objects;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.Health.Objects;
 using ControlPlane.Health.Problems;
@@ -214,6 +215,23 @@ public sealed class ProblemKindsTests
         Assert.Matches("(?s)<article.*statefulset/db.*restore it", html);
 
         ClusterProblem Database() => Cluster.Problems.Single(problem => problem.About == set.Key);
+    }
+
+    [Fact]
+    public void The_page_of_a_database_has_its_members_and_backups()
+    {
+        var server = Add("DatabaseServer", "ns/a-postgres", "spec: {engine: postgres}, status: {version: 17}");
+        var owner = "ownerReferences: [{apiVersion: controlplane.dev/v1, kind: DatabaseServer, name: a-postgres, "
+            + $"uid: {server.Uid}}}]";
+        foreach (var (name, metadata) in (IEnumerable<(string, string)>)[("a-postgres", owner), ("b", "labels: {}")])
+        {
+            Add("Pod", $"ns/{name}-0", Ready, OwnedBy(Add("StatefulSet", $"ns/{name}", "spec: {}", metadata)));
+            Add("VolumeBackup", $"ns/of-{name}", $"spec: {{claim: {name[0]}.postgres-17}}");
+        }
+
+        Assert.Equal(["a-postgres-0"], Cluster.PodItemsOf(server.Key).Select(pod => pod.Key.Name));
+        var related = ObjectRelations.Of(server, Cluster, new ObjectCatalog(KindTable.Served));
+        Assert.Equal("of-a-postgres", Assert.Single(related, one => one.Relation == "Backups").Key.Name);
     }
 
     [Fact]
