@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using System.Net;
-using System.Net.Sockets;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Client;
 
@@ -15,9 +14,10 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
     // ExternalName Services can form a CNAME loop.
     private const int AliasesMax = 8;
 
-    // libc resolvers wait five seconds, which leaves time to try two servers.
-    private static readonly TimeSpan UpstreamTimeout = TimeSpan.FromSeconds(2);
+    // libc resolvers wait five seconds.
+    private static readonly TimeSpan SyncTimeout = TimeSpan.FromSeconds(2);
 
+    private readonly DnsForwarder _forwarder = new(upstreams, time);
     private readonly TaskCompletionSource _synced = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile ClusterZone? _zone;
 
@@ -48,7 +48,7 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
         // The first pod on a node can send a query before the agent has listed the Services.
         if (isInside && _zone is null)
         {
-            await Task.WhenAny(_synced.Task, Task.Delay(UpstreamTimeout, time, cancellationToken));
+            await Task.WhenAny(_synced.Task, Task.Delay(SyncTimeout, time, cancellationToken));
         }
 
         var names = _zone;
@@ -57,12 +57,8 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
             return await ResolveInZoneAsync(names, question, sizeMaxBytes, cancellationToken);
         }
 
-        foreach (var server in isInside ? [] : upstreams())
-        {
-            if (await ForwardAsync(server, message, isTcp, cancellationToken) is { } response) return response;
-        }
-
-        return question.BuildResponse(DnsResponseCode.ServerFailure, [], sizeMaxBytes);
+        var response = isInside ? null : await _forwarder.ForwardAsync(message, isTcp, cancellationToken);
+        return response ?? question.BuildResponse(DnsResponseCode.ServerFailure, [], sizeMaxBytes);
     }
 
     private static IPAddress? AddressIn(string reverseName) =>
@@ -118,47 +114,13 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
     private async Task<DnsResponse?> LookUpAsync(string name, RecordType type, CancellationToken cancellationToken)
     {
         var query = DnsQuery.NewQuery(name, type);
-        async Task<DnsResponse?> QueryAsync(IPEndPoint server, bool isTcp) =>
-            await ForwardAsync(server, query, isTcp, cancellationToken) is { } bytes
+        var response = await QueryAsync(isTcp: false);
+        if (response is { IsTruncated: true }) response = await QueryAsync(isTcp: true);
+        return response is { IsTruncated: false, Code: DnsResponseCode.Found or DnsResponseCode.NoSuchName }
+            ? response : null;
+
+        async Task<DnsResponse?> QueryAsync(bool isTcp) =>
+            await _forwarder.ForwardAsync(query, isTcp, cancellationToken) is { } bytes
                 ? DnsResponse.Read(bytes, query) : null;
-        foreach (var server in upstreams())
-        {
-            var response = await QueryAsync(server, isTcp: false);
-            if (response is { IsTruncated: true }) response = await QueryAsync(server, isTcp: true);
-            if (response is { IsTruncated: false, Code: DnsResponseCode.Found or DnsResponseCode.NoSuchName })
-            {
-                return response;
-            }
-        }
-
-        return null;
-    }
-
-    /// <returns>Null if the server did not respond.</returns>
-    private async Task<byte[]?> ForwardAsync(
-        IPEndPoint server, byte[] message, bool isTcp, CancellationToken cancellationToken)
-    {
-        using var timeout = new CancellationTokenSource(UpstreamTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-        try
-        {
-            using var socket = new Socket(
-                server.AddressFamily, isTcp ? SocketType.Stream : SocketType.Dgram, ProtocolType.Unspecified);
-            await socket.ConnectAsync(server, linked.Token);
-            if (isTcp)
-            {
-                await using var stream = new NetworkStream(socket);
-                await DnsTcpFraming.WriteAsync(stream, message, linked.Token);
-                return await DnsTcpFraming.ReadAsync(stream, linked.Token);
-            }
-
-            await socket.SendAsync(message, linked.Token);
-            var response = new byte[DnsQuery.DatagramSizeMaxBytes];
-            return response[..await socket.ReceiveAsync(response, linked.Token)];
-        }
-        catch (Exception failure) when (failure is SocketException or IOException or OperationCanceledException)
-        {
-            return null;
-        }
     }
 }
