@@ -6,6 +6,8 @@ namespace ControlPlane.Health.Surveys;
 /// <summary>The rules about changes that an administrator has begun and not finished.</summary>
 internal static class ConfigurationRules
 {
+    private const string Checksums = "controlplane_server_setting", Presence = "controlplane_server_flag_set";
+
     // Versions and flags differ during every rolling restart.
     private static readonly TimeSpan RolloutTime = TimeSpan.FromHours(6);
 
@@ -14,10 +16,19 @@ internal static class ConfigurationRules
         SurveyRule.ForDoctorOnly("old-host", DoctorCheck.Versions, TooOld, because: "the rule versions reports it"),
         SurveyRule.OfServers("versions", DoctorCheck.Versions, Versions),
         SurveyRule.OfServers("settings", DoctorCheck.Settings, Settings),
+        SurveyRule.ForDoctorOnly("missing-settings", DoctorCheck.Settings, MissingSettings,
+            because: "a server may lack one on purpose, such as the dashboard's"),
         new("schedules", DoctorCheck.Schedules, Held, (survey, _) => survey.Hold.Error is null),
         SurveyRule.ForDoctorOnly("schedules-not-checked", DoctorCheck.Schedules, HoldNotChecked,
             because: "the leader can always read the hold"),
     ];
+
+    /// <summary>Returns how the flags of the servers differ.</summary>
+    public static IEnumerable<Finding> CompareSettings(IReadOnlyList<Surveyed> servers, DateTimeOffset now)
+    {
+        var survey = new ClusterSurvey([], servers, [], now);
+        return Settings(survey).Concat(MissingSettings(survey)).Select(one => one.ToFinding(DoctorCheck.Settings));
+    }
 
     private static IEnumerable<Symptom> TooOld(ClusterSurvey survey) =>
         from host in survey.Hosts
@@ -47,14 +58,16 @@ internal static class ConfigurationRules
     {
         var flags =
             from server in survey.Servers
-            from setting in server.Metrics?.Series("controlplane_server_setting") ?? []
-            group (server.Name, Checksum: setting.Value) by setting.Label;
+            from setting in server.Metrics?.Series(Checksums) ?? []
+            let isUnset = setting.Value == 0 || FlagsOf(server, isSet: false).Contains(setting.Label)
+            group (server.Name, Checksum: setting.Value, IsUnset: isUnset) by setting.Label;
         foreach (var flag in flags)
         {
-            var values = flag.GroupBy(server => server.Checksum, server => server.Name).ToList();
+            var values = flag.GroupBy(server => server.Checksum).ToList();
             if (values.Count < 2) continue;
             var listed = values.Select(servers =>
-                $"{(servers.Key == 0 ? "unset" : "one value")} on {string.Join(", ", servers)}");
+                $"{(servers.All(server => server.IsUnset) ? "unset" : "one value")} on "
+                + string.Join(", ", servers.Select(server => server.Name)));
             var isBackup = flag.Key.Contains("backup", StringComparison.Ordinal);
             yield return new($"--{flag.Key}", "differs between the servers",
                 $"restart the servers with the same value{(isBackup ? ", or run `controlplane backup setup`" : "")}")
@@ -66,6 +79,26 @@ internal static class ConfigurationRules
             };
         }
     }
+
+    // The rule above compares the values of those that have a checksum.
+    private static IEnumerable<Symptom> MissingSettings(ClusterSurvey survey)
+    {
+        var compared = survey.ServerMetrics.SelectMany(page => page.Series(Checksums), (_, series) => series.Label);
+        var used = survey.Servers.SelectMany(server => FlagsOf(server, isSet: true)).Except(compared).ToHashSet();
+        foreach (var server in survey.Servers)
+        {
+            var missing = FlagsOf(server, isSet: false).Where(used.Contains).Order(StringComparer.Ordinal).ToList();
+            if (missing.Count == 0) continue;
+            yield return new(server.Name, $"lacks settings that another server has: --{string.Join(", --", missing)}",
+                "unless that is intended, set them there too: in /etc/default/controlplane-server, and then run "
+                    + "`controlplane setup`");
+        }
+    }
+
+    private static IEnumerable<string> FlagsOf(Surveyed server, bool isSet) =>
+        from flag in server.Metrics?.Series(Presence) ?? []
+        where flag.Value == (isSet ? 1 : 0)
+        select flag.Label;
 
     private static IEnumerable<Symptom> Held(ClusterSurvey survey)
     {

@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Surveys;
@@ -50,13 +52,21 @@ internal static class MemberRules
     private static IEnumerable<Symptom> Down(ClusterSurvey survey) =>
         from member in survey.Members
         where member is { IsReachable: false, IsStalled: false, HasLostData: false }
-        select new Symptom($"server {member.Name}", $"is {member.State}", "start it and open "
-            + $"{member.PeerAddress} to the other servers; if it missed a CA rotation, copy "
-            + "pki/keyring.json and the encryption keys to it; if it has a new address, run `controlplane setup "
-            + $"--node-ip` there; or run: controlplane member remove {member.Name}")
+        select new Symptom($"server {member.Name}", $"is {member.State}", RemedyFor(member, survey))
         {
             Severity = ProblemSeverity.Outage,
         };
+
+    private static string RemedyFor(SurveyedMember member, ClusterSurvey survey)
+    {
+        // The agent on its host still reaches the other servers, and reports the new address.
+        var conditions = survey.FindNode($"node/{member.Name}")?.Node.Items("status", "conditions") ?? [];
+        var moved = conditions.FirstOrDefault(condition => condition.Text("reason") == Node.AddressLostReason);
+        if (moved is not null) return moved.Text("message");
+        return $"start it and open {member.PeerAddress} to the other servers; if it missed a CA rotation, copy "
+            + "pki/keyring.json and the encryption keys to it; if it has a new address, run `controlplane setup "
+            + $"--node-ip` there; or run: controlplane member remove {member.Name}";
+    }
 
     private static IEnumerable<Symptom> Stalled(ClusterSurvey survey) =>
         from member in survey.Members

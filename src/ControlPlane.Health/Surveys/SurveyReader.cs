@@ -25,9 +25,7 @@ internal static class SurveyReader
             throw new IOException("the server listed no members; check that the client and server versions match");
         }
 
-        var published = await PublishedServers.ReadAsync(api, cancellationToken);
-        var servers = await Task.WhenAll(published.Prepend(api.CurrentServer).DistinctBy(url => url.Authority)
-            .Select(url => ReadServerAsync(api.Config with { Servers = [url] }, cancellationToken)));
+        var servers = await ReadServersAsync(api, cancellationToken);
         var nodes = (await GetAsync("/api/v1/nodes?resourceVersion=0")).Items("items")
             .Select(node => new SurveyedNode(node, null, null)).ToArray();
 
@@ -48,7 +46,7 @@ internal static class SurveyReader
         }
 
         List<SurveyedMember> members = [.. listing.Items("members").Select(MemberOf)];
-        return new(members, [.. servers.DistinctBy(server => server.Name)], nodes, TimeProvider.System.GetUtcNow())
+        return new(members, servers, nodes, TimeProvider.System.GetUtcNow())
         {
             UsesExternalEtcd = listing.Number("versionFloor") is null,
             LostBlobs = listing.Number("lostBlobs"),
@@ -60,6 +58,16 @@ internal static class SurveyReader
 
         async Task<JsonNode?> GetAsync(string path) =>
             JsonNode.Parse(await api.FetchAsync(HttpMethod.Get, path, cancellationToken: cancellationToken));
+    }
+
+    /// <summary>Reads the metrics of the connection's server, and of those at the published addresses.</summary>
+    public static async Task<List<Surveyed>> ReadServersAsync(ApiConnection api, CancellationToken cancellationToken)
+    {
+        // A server that has started without a quorum has not applied its log, and may know of none.
+        var published = await PublishedServers.ReadAsync(api, cancellationToken).OrNullIfNotFound() ?? [];
+        var servers = await Task.WhenAll(published.Prepend(api.CurrentServer).DistinctBy(url => url.Authority)
+            .Select(url => ReadServerAsync(api.Config with { Servers = [url] }, cancellationToken)));
+        return [.. servers.DistinctBy(server => server.Name)];
     }
 
     public static SurveyedMember MemberOf(JsonObject row) =>

@@ -11,6 +11,20 @@ internal static class SharedSettings
     // What servers up to 0.6 report without the flag, so that an upgrade shows no difference.
     private const long ReleasedRegistryQuota = 10L << 30;
 
+    // These identify a server, or matter only when a cluster is created.
+    private static readonly Setting[] Individual =
+    [
+        ServerFlags.Name, ServerFlags.Data, ServerFlags.Listen, ServerFlags.Advertise, ServerFlags.PeerListen,
+        ServerFlags.PeerAdvertise, ServerFlags.InitialCluster, ServerFlags.InitialClusterState, ServerFlags.Join,
+        ServerFlags.ClusterCidr, ServerFlags.NodeMaskSize, ServerFlags.ServiceRange,
+    ];
+
+    /// <summary>Returns 1 or 0 for each flag that a new server would need too. Its value can be per host.</summary>
+    /// <remarks>The backup flags have checksums for as long as they have an effect.</remarks>
+    public static IEnumerable<(string Flag, double IsSet)> PresenceOf(ServerSettings settings) =>
+        ServerFlags.Table.Rows.Except(Individual).Except(OfBackups(settings).Select(row => row.Flag))
+            .Select(flag => (flag.Name, settings.Has(flag) ? 1.0 : 0));
+
     /// <summary>Returns a checksum for each flag, or 0 if it has no value, for <c>doctor</c> to compare.</summary>
     /// <param name="hasBackupSetup">If true, the backup flags have no effect, and are left out.</param>
     public static IEnumerable<(string Flag, double Checksum)> ChecksumsOf(ServerSettings settings, bool hasBackupSetup)

@@ -22,6 +22,8 @@ internal static class ServerMetrics
         page.Add("controlplane_server_info", "Always 1.", "name", () => [(settings.Name, 1)]);
         page.Add("controlplane_server_setting", "A checksum of a flag that all servers must share, or 0.", "flag",
             () => SharedSettings.ChecksumsOf(settings, hasBackupSetup: backups.Setup.IsEnabled));
+        page.Add("controlplane_server_flag_set", "1 if an optional flag is set.", "flag",
+            () => SharedSettings.PresenceOf(settings));
         page.Add("controlplane_time_seconds", "The Unix time.",
             () => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds() / 1000.0);
         page.Add("process_start_time_seconds", "When the process started.", () => started);

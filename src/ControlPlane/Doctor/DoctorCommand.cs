@@ -97,7 +97,9 @@ internal static class DoctorCommand
     {
         try
         {
-            return options.Connect(parsed, terminal);
+            var cluster = options.Connect(parsed, terminal);
+            HostChecks.WarnOfLostAddress(cluster, terminal);
+            return cluster;
         }
         catch (KubeConfigException missing) when (string.IsNullOrEmpty(parsed.GetValue<string?>("--kubeconfig")
             ?? parsed.GetValue<string?>("--context") ?? Environment.GetEnvironmentVariable("KUBECONFIG")))

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Runtime.InteropServices;
 using ControlPlane.Agent;
+using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Health.Surveys;
@@ -44,6 +45,21 @@ internal static class HostChecks
             var listed = string.Join(", ", own.DefaultIfEmpty("none"));
             return new(DoctorCheck.Ports, true, $"{address} is not an address of this host, which has {listed}",
                 $"run `controlplane setup {flag} {(own is [var only] ? only : "ADDRESS")}`, which keeps the data");
+        }
+    }
+
+    /// <summary>Warns before the first request, since a host without its address only sees timeouts.</summary>
+    public static void WarnOfLostAddress(Cluster cluster, Terminal terminal)
+    {
+        try
+        {
+            var host = SetupState.Find();
+            if (host is null || !cluster.Connection.Config.Servers.Contains(host.ApiUrl)) return;
+            foreach (var lost in OfAddresses(host)) terminal.Error.WriteLine($"warning: {lost.Problem}; {lost.Remedy}");
+        }
+        catch (Exception unreadable) when (unreadable is UserException or UnauthorizedAccessException)
+        {
+            terminal.Error.WriteLine($"warning: this host's address is not checked: {unreadable.Message}");
         }
     }
 

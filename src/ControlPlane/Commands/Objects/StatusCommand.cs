@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.Cli;
+using ControlPlane.Doctor;
 using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
 
@@ -28,6 +29,7 @@ internal static class StatusCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
+            HostChecks.WarnOfLostAddress(cluster, terminal);
             var @namespace = cluster.HasExplicitNamespace && !parsed.GetValue(all) ? cluster.Namespace : null;
             var response = await FetchAsync(cluster, @namespace, cancellationToken);
             var problems = ProblemReport.Parse(response).Items;

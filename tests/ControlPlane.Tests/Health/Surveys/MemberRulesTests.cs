@@ -21,4 +21,17 @@ public sealed class MemberRulesTests
         Assert.EndsWith(problem, finding.Problem);
         Assert.Contains(remedy, finding.Remedy);
     }
+
+    [Fact]
+    public void A_server_whose_host_has_another_address_gets_only_that_remedy()
+    {
+        var node = JsonNode.Parse("""
+            {"metadata": {"name": "s2"},
+             "status": {"conditions": [{"type": "Ready", "reason": "AddressLost", "message": "setup --node-ip b"}]}}
+            """)!.AsObject();
+        var member = new SurveyedMember("s2", "unreachable", "a:7000");
+        var survey = new ClusterSurvey([member], [], [new SurveyedNode(node, null, null)], DateTimeOffset.UnixEpoch);
+        var symptoms = MemberRules.All.SelectMany(rule => rule.Find(survey));
+        Assert.Equal("setup --node-ip b", Assert.Single(symptoms, one => one.Subject == "server s2").Remedy);
+    }
 }
