@@ -17,8 +17,9 @@ public sealed class CertificateAuthority
     private static readonly TimeSpan AuthorityLifetime = TimeSpan.FromDays(3653);
     private static readonly TimeSpan LeafLifetime = TimeSpan.FromDays(365);
 
-    // Tolerates clock skew, so that a new certificate is not rejected as "not yet valid".
-    private static readonly TimeSpan Backdate = TimeSpan.FromHours(1);
+    // Tolerates clock skew, so that a new certificate is not rejected as "not yet valid". A hardware clock in local
+    // time is up to 14 hours ahead.
+    private static readonly TimeSpan Backdate = TimeSpan.FromDays(1);
 
     // Clients renew at a fraction of the validity, so a short-lived certificate must not be half over when issued.
     private static readonly TimeSpan ShortBackdate = TimeSpan.FromMinutes(5);
