@@ -16,6 +16,9 @@ internal sealed class HostBinary(string source, string target)
     /// <summary>The path for the units. A build that is not one file, such as the .NET tool, runs in place.</summary>
     public string InstalledPath => IsManaged ? source : target;
 
+    /// <summary>Where <see cref="Install"/> keeps the binary that it replaces, for a rollback.</summary>
+    public string PreviousPath => $"{target}-previous";
+
     /// <summary>Differs between builds, also of one version.</summary>
     public string Hash => field ??= HashOf(IsManaged ? [source, .. Assemblies] : [source]);
 
@@ -35,7 +38,12 @@ internal sealed class HostBinary(string source, string target)
     {
         if (InstalledPath == source || (File.Exists(target) && HashOf([target]) == Hash)) return false;
         Directory.CreateDirectory(Path.GetDirectoryName(target)!);
-        AtomicFile.Write(target, File.ReadAllBytes(source), Executable, Durability.PowerLoss);
+
+        // In a rollback, the source is the previous binary.
+        var content = File.ReadAllBytes(source);
+        var replaced = File.Exists(target) ? File.ReadAllBytes(target) : null;
+        if (replaced is not null) AtomicFile.Write(PreviousPath, replaced, Executable, Durability.PowerLoss);
+        AtomicFile.Write(target, content, Executable, Durability.PowerLoss);
         return true;
     }
 

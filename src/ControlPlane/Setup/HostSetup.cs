@@ -9,6 +9,7 @@ using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands.Installation;
+using ControlPlane.Commands.Membership;
 using ControlPlane.Doctor;
 using ControlPlane.Hosting;
 using ControlPlane.Platform;
@@ -21,6 +22,7 @@ namespace ControlPlane.Setup;
 internal sealed class HostSetup(SetupRequest request, Terminal terminal)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan ConnectTime = TimeSpan.FromSeconds(5);
 
     private readonly HostBinary _binary = HostBinary.OfProcess();
     private SetupState _host = null!;
@@ -58,9 +60,18 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         else await SetUpNodeHostAsync(token, stop);
     }
 
+    /// <summary>Does the steps for the agent that a run on a server's host has postponed.</summary>
+    public Task FinishUpgradeAsync(SetupState saved, Cluster local, CancellationToken stop)
+    {
+        _host = saved;
+        _checks = new Preflight(_host, ignoresErrors: true, terminal);
+        return SetUpAgentAsync(local, stop);
+    }
+
     private async Task MoveNodeAsync(SetupState saved, CancellationToken stop)
     {
-        if (request.Address is null || OpenNodeCredentials() is not { } credentials) return;
+        if (request.Address is null) return;
+        if (NodeCertificate.Open(_host, NodeCertificate.ServersOf(_host, request)) is not { } credentials) return;
         using var cluster = new Cluster(credentials.Config, null, terminal);
         try
         {
@@ -104,6 +115,10 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
                 $"  controlplane setup --node-ip ADDRESS --join https://{_host.ApiUrl.Authority}",
                 "This host then finishes by itself");
         }
+        else if (saved.Agent is not null)
+        {
+            await replacement.RequireMemberAsync(stop);
+        }
     }
 
     // It registers the new address once there is a quorum.
@@ -141,43 +156,93 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         var network = new NetworkSteps(_host, local, terminal);
         await network.SetEncryptionAsync(request.Encryption, stop);
         if (!isJoining) await _checks.CheckPodRulesAsync(local, stop);
+        if (_host.Agent is null || request.ReplacesServer) await _checks.CheckSettingsAsync(local, stop);
         var upgrade = new UpgradeSteps(local, terminal);
-        if (await upgrade.FindOlderServerAsync(stop) is { } older)
-        {
-            terminal.Out.WriteLine($"The agent is left as it is, because the server at {older.Host} is of an earlier "
-                + "release. Upgrade the other servers, and then run this command again");
-            return;
-        }
-
-        await network.PublishAsync(request.PublicName, stop);
-
-        // The backup may have another CA than the one that issued the node's certificate.
-        var isRestored = request is { ReplacesServer: true, Restore: not null };
-        if (isRestored || OpenNodeCredentials() is null) await JoinNodeAsync(local.Connection.Config, stop);
-        var agent = HostService.OfAgent(_host, _binary);
-        if (agent.IsUpgrade) _host = (_host with { IngressOutdatedSince = TimeProvider.System.GetUtcNow() }).Save();
-        await StartAgentAsync(agent, local, stop);
-        await LabelForIngressAsync(local, stop);
+        var isUpgrade = HostService.OfAgent(_host, _binary).IsUpgrade;
+        if (await PostponeAgentAsync(upgrade, isUpgrade, local, stop)) return;
+        await SetUpAgentAsync(local, stop);
         if (_host.IngressOutdatedSince is { } since && await upgrade.RestartIngressAsync(since, stop))
         {
             _host = (_host with { IngressOutdatedSince = null }).Save();
         }
 
+        if (_host.IngressOutdatedSince is null) await UpgradeUnit.RemoveAsync();
+        else await UpgradeUnit.InstallAsync(_binary.InstalledPath);
         await new FloatingSteps(network, local, terminal).RunAsync(request.FloatingAddress, request.Timeout, stop);
-        PrintNextSteps(agent.IsUpgrade);
+        PrintNextSteps(isUpgrade);
+    }
+
+    /// <returns>Whether the agent is left as it is.</returns>
+    private async Task<bool> PostponeAgentAsync(
+        UpgradeSteps upgrade, bool isUpgrade, Cluster local, CancellationToken stop)
+    {
+        if (!isUpgrade)
+        {
+            if (await upgrade.FindOlderServerAsync(stop) is not { } older) return false;
+            terminal.Out.WriteLine($"The agent is left as it is, because the server at {older.Host} is of an earlier "
+                + "release. Upgrade the other servers, and then run this command again");
+            return true;
+        }
+
+        // After its restart, the server knows the others' releases only once they have connected.
+        await Poll.UntilAsync(() => MemberApi.ListAsync(local, KnownServerViews.Silent, withBlobs: false, stop),
+            listing => listing.Members.All(member => member.VersionLevel is not null),
+            PollInterval, ConnectTime, TimeProvider.System, stop);
+        var reason = await upgrade.FindOlderMemberAsync(stop) ?? await WaitForTurnAsync(local, stop);
+        if (reason is null) return false;
+        await UpgradeUnit.InstallAsync(_binary.InstalledPath);
+        terminal.Out.WriteLine($"The agent is left as it is for now, because {reason}. This host upgrades it by itself "
+            + $"afterward; see `{UpgradeUnit.LogCommand}`");
+        if (request.PublicName is not null || request.FloatingAddress is not null || request.PublicAddress is not null)
+        {
+            terminal.Out.WriteLine("To apply the flags for addresses and names, run this command again then");
+        }
+
+        return true;
+    }
+
+    /// <returns>Why this host has not got its turn, or null.</returns>
+    private async Task<string?> WaitForTurnAsync(Cluster local, CancellationToken stop)
+    {
+        var turn = new UpgradeTurn(local.Client, _host.Name);
+        var holder = await turn.AcquireAsync(stop);
+        if (holder is null || request.IgnoresChecks) return null;
+        terminal.Out.WriteLine($"Waiting for {holder} to upgrade its agent …");
+        holder = await Poll.UntilAsync(() => turn.AcquireAsync(stop),
+            other => other is null, PollInterval, request.Timeout, TimeProvider.System, stop);
+        return holder is null ? null : $"{holder} has not finished upgrading its agent; run `setup` there";
+    }
+
+    private async Task SetUpAgentAsync(Cluster local, CancellationToken stop)
+    {
+        await new NetworkSteps(_host, local, terminal).PublishAsync(request.PublicName, stop);
+
+        // The backup may have another CA than the one that issued the node's certificate.
+        var isRestored = request is { ReplacesServer: true, Restore: not null };
+        var mustJoin = isRestored || await NodeCertificate.FindProblemAsync(_host, [_host.ApiUrl], stop) is not null;
+        if (mustJoin) await JoinNodeAsync(local.Connection.Config, stop);
+        var agent = HostService.OfAgent(_host, _binary);
+        if (agent.IsUpgrade) _host = (_host with { IngressOutdatedSince = TimeProvider.System.GetUtcNow() }).Save();
+        await StartAgentAsync(agent, local, stop);
+        await new UpgradeTurn(local.Client, _host.Name).ReleaseAsync(stop);
+        await LabelForIngressAsync(local, stop);
     }
 
     private async Task SetUpNodeHostAsync(JoinToken? token, CancellationToken stop)
     {
-        var credentials = OpenNodeCredentials();
-        if (credentials is null && token is null)
+        var servers = NodeCertificate.ServersOf(_host, request);
+        if (await NodeCertificate.FindProblemAsync(_host, servers, stop) is { } problem)
         {
-            throw new UserException($"the certificate of node {_host.Name} has expired. Add --token-file, with a "
-                + $"token from `controlplane token create --node {_host.Name}`");
+            if (token is null)
+            {
+                throw new UserException($"the certificate of node {_host.Name} {problem}. Add --token-file, with a "
+                    + $"token from `controlplane token create --node {_host.Name}`");
+            }
+
+            await JoinNodeAsync(await token.DiscoverAsync(string.Join(',', servers), stop), stop);
         }
 
-        credentials ??= await JoinNodeAsync(await token!.DiscoverAsync(_host.Join!, stop), stop);
-        using var cluster = new Cluster(credentials.Config, null, terminal);
+        using var cluster = new Cluster(NodeCertificate.Open(_host, servers)!.Config, null, terminal);
         var agent = HostService.OfAgent(_host, _binary);
 
         // This also proves that --join is a server of the node's cluster, before the unit names it.
@@ -190,7 +255,8 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
 
         await _checks.CheckPodRulesAsync(cluster, stop);
         await StartAgentAsync(agent, cluster, stop);
-        terminal.Out.WriteLine($"Ready: {_host.Name} is a node of the cluster at {_host.Join}");
+        var server = cluster.Connection.CurrentServer.Authority;
+        terminal.Out.WriteLine($"Ready: {_host.Name} is a node of the cluster at https://{server}");
     }
 
     /// <returns>An administrator's configuration, with a certificate that this host has issued.</returns>
@@ -240,14 +306,15 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         if (agent.IsOutdated) _host = (_host with { Agent = _host.Agent!.AsUnknown() }).Save();
         await agent.StartAsync(terminal);
 
-        // The Node stays ready for a while after its agent has exited. The Lease has a time from this host's clock.
+        // The Node stays ready for a while after its agent has exited. The Lease has a time from this host's clock,
+        // which may have been ahead.
         var startedAt = TimeProvider.System.GetUtcNow();
         await WaitAsync($"the node {_host.Name}", $"See `{agent.LogCommand}`", async () =>
         {
             var node = await cluster.Client.FindAsync<Node>(null, _host.Name, stop);
             var lease = await cluster.Client.FindAsync<Lease>("kube-node-lease", _host.Name, stop);
             return node is { IsReady: true } && node.Status.NodeInfo?.KubeletVersion == $"v{Product.Version}"
-                && lease?.Spec.RenewTime > startedAt;
+                && lease?.Spec.RenewTime > startedAt && lease.Spec.RenewTime <= TimeProvider.System.GetUtcNow();
         }, stop);
         if (request.PublicAddress is not null && _host.PublicAddress is null)
         {
@@ -258,17 +325,14 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         _host = (_host with { Agent = agent.Wanted }).Save();
     }
 
-    private NodeCredentials? OpenNodeCredentials() =>
-        NodeCredentials.Open(SetupState.AgentDirectory, new NodeScope(_host.Name), _host.Join, TimeProvider.System);
-
-    private async Task<NodeCredentials> JoinNodeAsync(ClientConfig bootstrap, CancellationToken stop)
+    private async Task JoinNodeAsync(ClientConfig bootstrap, CancellationToken stop)
     {
         // With the agent's own mode, since pods of other users have their files below it.
         Directory.CreateDirectory(SetupState.AgentDirectory);
 
         // A running agent has read its certificate at its start.
         _host = (_host with { Agent = _host.Agent?.AsUnknown() }).Save();
-        return await NodeCredentials.JoinAsync(
+        await NodeCredentials.JoinAsync(
             SetupState.AgentDirectory, new NodeScope(_host.Name), bootstrap, TimeProvider.System, stop);
     }
 

@@ -64,8 +64,9 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
     public async Task CheckTunnelAsync(Cluster cluster, CancellationToken stop)
     {
         var nodes = await cluster.Client.ListAsync<Node>(new ListQuery(LabelSelector: Node.ServerLabel), stop);
-        var silent = nodes.FindAll(node => node is { IsReady: true, Spec.PodCIDR: not null }
+        var silent = nodes.FindAll(node => node is { IsReady: true, Spec.PodCIDR: not null, InternalAddress: not null }
             && node.Metadata.Name != host.Name);
+        silent = await WithoutDeadHostsAsync(silent, stop);
         var hasKeys = silent.Exists(one => one.Metadata.Annotations?.ContainsKey(PodEncryption.KeyAnnotation) == true);
         var timeout = hasKeys ? WireGuardTimeout : TunnelTimeout;
         await Poll.UntilAsync(PingAsync, PollInterval, timeout, TimeProvider.System, stop);
@@ -82,6 +83,26 @@ internal sealed class Preflight(SetupState host, bool ignoresErrors, Terminal te
             silent = [.. silent.Where((_, index) => !results[index])];
             return silent.Count == 0;
         }
+    }
+
+    /// <summary>Compares the servers' settings, which a new one does not inherit. Never stops the run.</summary>
+    public async Task CheckSettingsAsync(Cluster local, CancellationToken stop)
+    {
+        var servers = await SurveyReader.ReadServersAsync(local.Connection, stop);
+        var findings = ConfigurationRules.CompareSettings(servers, TimeProvider.System.GetUtcNow());
+        foreach (var finding in findings) (finding with { IsError = false }).Print(terminal);
+    }
+
+    // A node stays ready for a while after its host has died.
+    private async Task<List<Node>> WithoutDeadHostsAsync(List<Node> servers, CancellationToken stop)
+    {
+        var listening = await Task.WhenAll(servers.Select(node =>
+            KnownServerViews.FindListeningAsync([SetupState.ApiUrlOf(node.InternalAddress!)], stop)));
+        var isAlive = servers.Index().ToLookup(one => listening[one.Index] is not null, one => one.Item);
+        Report([.. isAlive[false].Select(node => new Finding(DoctorCheck.Network, false,
+            $"TCP port {SetupState.ApiPort} of {node.Metadata.Name} does not respond, so its tunnel is not checked",
+            "unless that host is down, allow this one in its firewall"))]);
+        return [.. isAlive[true]];
     }
 
     private async Task CheckEncryptionAsync(Cluster cluster, CancellationToken stop)

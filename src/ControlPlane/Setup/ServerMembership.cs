@@ -107,18 +107,18 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
         {
             throw new UserException($"the cluster already has the server {own.Name} at {own.PeerAddress}. Choose "
                 + "another --name or, if this host replaces it, run on a server: "
-                + $"controlplane member remove {own.Name}");
+                + $"controlplane host remove {own.Name} --powered-off");
         }
 
         if (!hasNode && await cluster.Client.FindAsync<Node>(null, host.Name, stop) is not null)
         {
             throw new UserException($"the cluster already has the node {host.Name}. Choose another --name or, if "
-                + $"this host replaces it, run on a server: controlplane delete node {host.Name}");
+                + $"this host replaces it, run on a server: controlplane host remove {host.Name} --powered-off");
         }
 
         foreach (var member in listing.Members.Where(one => one.State == ListedMember.Reachable))
         {
-            await PortProbe.ReachAsync(new($"tcp://{member.PeerAddress}"), "replication", stop);
+            await ProbeAsync(member, stop);
         }
 
         if (own is null)
@@ -129,6 +129,20 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
         }
 
         return MemberApi.JoinListOf(listing);
+    }
+
+    private async Task ProbeAsync(ListedMember member, CancellationToken stop)
+    {
+        try
+        {
+            await PortProbe.ReachAsync(new($"tcp://{member.PeerAddress}"), "replication", stop);
+        }
+        catch (UserException)
+        {
+            // No firewall is to blame if it has died since it was listed.
+            var members = (await MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop)).Members;
+            if (members.Any(one => one.Id == member.Id && one.State == ListedMember.Reachable)) throw;
+        }
     }
 
     private async Task<ListedMember> TryPromoteAsync(bool waitsForPartner, CancellationToken stop)

@@ -44,6 +44,19 @@ internal sealed class ServerReplacement(
             $"If it was the only server, use: controlplane setup {RestoreFlags}");
     }
 
+    /// <summary>For a plain run whose server does not work: stops if the cluster has removed that.</summary>
+    public async Task RequireMemberAsync(CancellationToken stop)
+    {
+        if (await Servers.TryReadAsync(host.ApiUrl, stop) is { Leader: not null }) return;
+        if (SetupState.MemberIds is not { } own) return;
+        var views = await Servers.ReadAsync(OtherUrls, stop);
+        var current = views.FindAll(view => HasQuorum(view) && view.Listing.ClusterId == own.Cluster?.ToString());
+        if (current.Count == 0 || current.Exists(view => view.Find(own.Member) is not null)) return;
+        throw new UserException($"the server of {host.Name} was removed from the cluster. To bring this host back, "
+            + "run: controlplane setup --replace-server",
+            "If another host has taken its place, run: controlplane uninstall --delete-data");
+    }
+
     /// <summary>Replaces the member with a learner, and sets the store aside.</summary>
     /// <returns>The host's new state, with which its server joins.</returns>
     public async Task<SetupState> RejoinAsync(CancellationToken stop)

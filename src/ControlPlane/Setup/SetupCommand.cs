@@ -12,8 +12,6 @@ namespace ControlPlane.Setup;
 /// <summary><c>controlplane setup</c>: makes this host part of a cluster, under systemd (ADR 187).</summary>
 internal static class SetupCommand
 {
-    private const string LockPath = "/run/controlplane-setup.lock";
-
     public static Command Create(Terminal terminal)
     {
         var join = new Option<string?>("--join")
@@ -51,6 +49,7 @@ internal static class SetupCommand
         {
             Description = "Make this copy of a host a new one, with another name and a token. Sets its data aside.",
         };
+        var finishUpgrade = new Option<bool>(UpgradeUnit.Flag) { Hidden = true };
         var timeout = new DurationOption("--timeout", "How long to wait for each step.", "2m");
         var command = new CommandWithExamples("setup", "Make this host part of a cluster: check it, and install and "
             + "start an agent, and on a server also the server and the ingress. Run it again to finish after a "
@@ -58,7 +57,7 @@ internal static class SetupCommand
             """
             controlplane setup                                                   # the first host
             controlplane setup --join https://10.0.0.1:6443 --token-file token   # each further one
-            """) { join, tokenFile, name, address, replaceServer, newHost, ignoreChecks, timeout };
+            """) { join, tokenFile, name, address, replaceServer, newHost, ignoreChecks, timeout, finishUpgrade };
         var network = new NetworkOptions(command);
         var readRestore = RestoreRequest.AddTo(command);
         command.SetAction(async (parsed, stop) =>
@@ -73,8 +72,9 @@ internal static class SetupCommand
                 ReplacesServer = parsed.GetValue(replaceServer),
                 IsNewHost = parsed.GetValue(newHost),
             };
-            using var exclusive = Lock();
-            await new HostSetup(request, terminal).RunAsync(stop);
+            RequireRootAndSystemd();
+            if (parsed.GetValue(finishUpgrade)) await new UpgradeFinisher(request, terminal).RunAsync(stop);
+            else await RunAsync(request, terminal, stop);
             return ExitCode.Success;
         });
         return command;
@@ -100,7 +100,7 @@ internal static class SetupCommand
         name is not null && ObjectNames.Dns1123SubdomainProblem(name) is { } problem
             ? throw new InputException($"--name {name}: {problem}") : name;
 
-    private static FileStream Lock()
+    private static void RequireRootAndSystemd()
     {
         if (!Environment.IsPrivilegedProcess) throw new UserException("setting up a host needs root; use sudo");
         if (!Systemctl.IsAvailable)
@@ -108,14 +108,21 @@ internal static class SetupCommand
             throw new UserException("this host does not run systemd; start `controlplane server` and "
                 + "`controlplane agent` with its own init system");
         }
+    }
 
+    // A person's run takes over from the unit, which afterward does what is still left.
+    private static async Task RunAsync(SetupRequest request, Terminal terminal, CancellationToken stop)
+    {
+        await UpgradeUnit.StopAsync();
         try
         {
-            return new FileStream(LockPath, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+            using var exclusive = SetupLock.AcquireOrNull()
+                ?? throw new UserException("another `controlplane setup` is running on this host; wait for it");
+            await new HostSetup(request, terminal).RunAsync(stop);
         }
-        catch (IOException) when (File.Exists(LockPath))
+        finally
         {
-            throw new UserException("another `controlplane setup` is running on this host; wait for it");
+            await UpgradeUnit.StartAsync();
         }
     }
 }

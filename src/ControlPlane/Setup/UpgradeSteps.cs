@@ -83,6 +83,24 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
         return null;
     }
 
+    /// <summary>Returns why an agent of this release must wait, or null. Also servers that are down count.</summary>
+    public async Task<string?> FindOlderMemberAsync(CancellationToken stop)
+    {
+        if (await FindOlderServerAsync(stop) is { } url) return $"the server at {url.Host} is of an earlier release";
+        return OlderMemberOf(await MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop));
+    }
+
+    /// <summary>The same, by each member's last known level. A server forgets those when it restarts. Pure.</summary>
+    internal static string? OlderMemberOf(MemberListing listing)
+    {
+        if (listing.VersionFloor >= VersionLevel.Current) return null;
+        var member = listing.Members.FirstOrDefault(
+            one => one.State != ListedMember.NotStarted && !(one.VersionLevel >= VersionLevel.Current));
+        if (member is null) return null;
+        return member.VersionLevel is null ? $"the server {member.Name} has not reported its release"
+            : $"the server {member.Name} is of an earlier release";
+    }
+
     /// <summary>Restarts the ingress proxy, if there is one, once all its nodes run this version.</summary>
     /// <param name="outdatedSince">A later restart, as by another host, makes this one unnecessary.</param>
     /// <returns>False if the restart is still due.</returns>
@@ -97,8 +115,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
         var versions = nodes.Items("items").Select(node => node.Text("status", "nodeInfo", "kubeletVersion"));
         if (versions.Any(version => version != $"v{Product.Version}"))
         {
-            terminal.Out.WriteLine("The ingress proxy is not restarted yet: some of its nodes are not upgraded. "
-                + "Afterward, run this command again");
+            terminal.Out.WriteLine("The ingress proxy is restarted once all its nodes are upgraded");
             return false;
         }
 

@@ -36,7 +36,8 @@ start() {
 case $1 in
 start) start ;;
 restart) if [ -e /run/interrupt ]; then rm /run/interrupt; kill -KILL $PPID; else stop; start; fi ;;
-disable | stop) stop ;;
+stop) stop ;;
+disable) [ "$2" != --now ] || stop ;;
 list-jobs) [ ! -e /run/shutdown ] || echo '412 shutdown.target start waiting' ;;
 esac
 END

@@ -75,6 +75,11 @@ public sealed class SetupStepTests
             Assert.Equal(content, File.ReadAllText(target));
         }
 
+        var previous = scratch["bin/controlplane-previous"];
+        Assert.True(new HostBinary(previous, target).Install());
+        Assert.Equal(["old", "new"], [File.ReadAllText(target), File.ReadAllText(previous)]);
+        Assert.True(new HostBinary(source, target).Install());
+
         if (!OperatingSystem.IsWindows()) Assert.True(File.GetUnixFileMode(target).HasFlag(UnixFileMode.OtherExecute));
         Assert.Equal(new HostBinary(source, target).Hash, new HostBinary(target, target).Hash);
         File.WriteAllText(scratch["controlplane.dll"], "");

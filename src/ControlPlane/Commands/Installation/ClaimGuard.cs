@@ -142,11 +142,21 @@ internal static class ClaimGuard
         }
     }
 
-    // The server in the kubeconfig may be stopped or retired.
-    internal static IEnumerable<Uri> CachedServersOf(string agent)
+    /// <summary>Returns the servers that an agent remembers. The one in its kubeconfig may be gone.</summary>
+    /// <param name="configured">If given, returns none unless the agent learned of them through these.</param>
+    internal static IEnumerable<Uri> CachedServersOf(string agent, IEnumerable<Uri>? configured = null)
     {
         var path = Path.Combine(agent, "servers.json");
-        return !File.Exists(path) ? []
-            : JsonNode.Parse(File.ReadAllBytes(path)).Texts("servers").Select(url => new Uri(url));
+        try
+        {
+            var cache = File.Exists(path) ? JsonNode.Parse(File.ReadAllBytes(path)) : null;
+            if (configured is not null && cache.Text("configured") != string.Join(',', configured)) return [];
+            return cache.Texts("servers").Select(url => new Uri(url));
+        }
+        catch (JsonException)
+        {
+            // A power loss can damage it. The agent writes it again.
+            return [];
+        }
     }
 }

@@ -119,7 +119,7 @@ internal static class InstallCommand
     }
 
     // systemd.syntax(7): backslash escapes in double quotes; % and $ are doubled.
-    private static string Quoted(string argument)
+    internal static string Quoted(string argument)
     {
         var escaped = new StringBuilder();
         foreach (var character in argument)

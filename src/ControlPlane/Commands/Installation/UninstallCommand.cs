@@ -54,6 +54,8 @@ internal static class UninstallCommand
 
             // A host that loses its data cannot return under its old identity.
             using var departure = setup is null ? null : await ClusterDeparture.BeginAsync(setup, terminal, stop);
+            if (units.Count > 0) await UpgradeUnit.StopAsync();
+            if (units.Count > 0) await UpgradeUnit.RemoveAsync();
             foreach (var unit in units) await Systemctl.RunAsync("disable", "--now", Path.GetFileName(unit.UnitPath));
             foreach (var path in paths)
             {
