@@ -180,6 +180,7 @@ internal sealed class HostAgentBuilder(
         components.Add(evictions);
         components.Add(new StorageLimitMonitor(runner, runtime, _data, _time, tasks) { Results = Results });
         components.Add(new UnattachedTasks(runner, _time, tasks));
+        components.Add(new RebootFinisher(_client, tasks, _time));
         components.Add(
             new VolumeRefresher(runner, _client, _data, host.Sources, host.Info.Read, host.Journal, tasks, _time));
     }

@@ -11,6 +11,7 @@ using ControlPlane.Commands.Access;
 using ControlPlane.Commands.Backups;
 using ControlPlane.Commands.Daemons;
 using ControlPlane.Commands.Deploy;
+using ControlPlane.Commands.Hosts;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Commands.Jobs;
 using ControlPlane.Commands.Membership;
@@ -194,6 +195,7 @@ internal static class CommandTree
         new("Maintain the servers",
         [
             FeatureCommand.Create(terminal),
+            HostCommand.Create(terminal),
             MemberCommand.Create(terminal),
             MoveLeaderCommand.Create(terminal),
             SnapshotCommand.Create(terminal),

@@ -66,6 +66,9 @@ internal sealed class NodeFence(IResourceClient client, HostAddress address, Tim
         throw new NodeFencedException(reason);
     }
 
+    /// <summary>Closes the fence of a host that may have been removed, and whose pods have successors.</summary>
+    public void OnCertificateRejected() => _isRejected = true;
+
     public void OnAccepted()
     {
         address.Record();

@@ -256,13 +256,17 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
                 failures++;
                 if (exception is ApiException { Status.Code: 401 })
                 {
-                    if (failures == 1)
+                    _options.Fence?.OnCertificateRejected();
+                    if (exception.Message != lastRejection)
                     {
                         _options.Logger.LogError(
-                            "the API server rejected the token or certificate of node {Node}: start the agent with "
-                            + "this cluster's join token (--token-file) or kubeconfig; retrying",
+                            "the API server rejected the token or certificate of node {Node}, as it does after "
+                            + "`controlplane host remove`, so no pod starts. To join again, run `controlplane setup`, "
+                            + "or start the agent with this cluster's join token (--token-file); retrying",
                             managed.Identity.Name);
                     }
+
+                    lastRejection = exception.Message;
                 }
                 else if (failures == 5)
                 {

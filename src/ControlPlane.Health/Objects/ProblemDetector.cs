@@ -31,6 +31,7 @@ internal static class ProblemDetector
         DatabaseProblems.Merge(ofWorkloads, cluster);
         var services = new ServiceProblems(cluster);
         var ofServices = services.Find(ofWorkloads).ToList();
+        var reboots = new RebootDelays(cluster);
         IEnumerable<ClusterProblem> problems =
         [
             .. lostNodes.Select(node => OfNode(cluster, node)),
@@ -56,7 +57,7 @@ internal static class ProblemDetector
         ]);
         return
         [
-            .. AppProblems.Attribute(problems, cluster)
+            .. AppProblems.Attribute(problems, cluster).Select(reboots.Apply)
                 .Select(problem => problem.About.Namespace is { } place && problem.Subject is null
                     ? problem with { Tier = TierOf(cluster, place) } : problem)
                 .Select(problem => problem.IsQueued ? problem with { What = "is queued" } : problem)

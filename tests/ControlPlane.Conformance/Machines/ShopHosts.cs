@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Conformance.Machines;
 
@@ -85,6 +86,24 @@ public abstract class ShopHosts(ITestOutputHelper output, string manualPage) : R
     protected Task<string> UseBinaryAsync(int host, string binary) => Hosts.OkAsync(host, $"""
         printf '#!/bin/sh\nexec "%s" "$@"\n' '{binary}' > wrapper; chmod +x wrapper; mv wrapper /run/bin/controlplane
         """);
+
+    protected Task<string> ShutDownAsync(int host) =>
+        Hosts.OkAsync(host, $"touch /run/shutdown; systemctl stop {Agent}; systemctl stop {Server}; rm /run/shutdown");
+
+    /// <summary>Starts a host's daemons with another boot ID.</summary>
+    protected Task<string> BootAgainAsync(int host) => Hosts.OkAsync(host, $"""
+        boot=$(mktemp -p /run); cat /proc/sys/kernel/random/uuid > $boot
+        mount --bind $boot /proc/sys/kernel/random/boot_id
+        systemctl start {Server}; systemctl start {Agent}
+        """);
+
+    /// <summary>Waits until three hosts have finished their upgrade by themselves.</summary>
+    protected async Task UntilUpgradedAsync()
+    {
+        for (var host = 1; host <= 3; host++) await UntilAsync(host, "ls /etc/systemd/system | grep -c upgrade", "^0");
+        var nodes = await RunAsync("controlplane get nodes");
+        Assert.Equal(3, Regex.Count(nodes, $@"host-\d +Ready .* v{Regex.Escape(Product.Version)}\n"));
+    }
 
     protected async Task AssertDataAsync()
     {

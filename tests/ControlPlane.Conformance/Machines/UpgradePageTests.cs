@@ -29,12 +29,14 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
         // Everything that the page and the changelog allow before a rollback.
         var steps = BlocksOf("Upgrade", 4);
         await UpgradeAsync(steps);
+        await AssertProgressAsync();
         await SubmitJobsAsync(5);
         await RunAsync("controlplane app db restart -a orders postgres");
         await AssertProgressAsync();
         await RollBackAsync(released);
 
         await UpgradeAsync(steps);
+        await AssertProgressAsync();
         await RunAsync(steps[3]);
         await UntilAsync(1, $"{Admin}controlplane member list", "version floor 8");
         await RunAsync($"{Deploy} shop\n{DeployOrders}");
@@ -56,21 +58,23 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
     {
         var download = $"ln -sf '{BinaryProcess.BinaryPath}' controlplane-linux-x64";
         await RunAsync($"{download}\n{steps[0]}");
-        foreach (var host in (int[])[1, 2, 3, 1, 2])
+        for (var host = 1; host <= 3; host++)
         {
             await Hosts.OkAsync(host, $"{download}\n{steps[1]}");
             await UseBinaryAsync(host, BinaryProcess.BinaryPath);
         }
 
+        await UntilUpgradedAsync();
         await UntilProxiesRunAsync(BinaryProcess.BinaryPath);
         await RunAsync(steps[2]);
-        await AssertProgressAsync();
     }
 
     private async Task RollBackAsync(string released)
     {
         for (var host = 1; host <= 3; host++)
         {
+            // `setup` keeps only a binary of one file.
+            await Hosts.OkAsync(host, $"ln -s '{released}' /run/bin/controlplane-previous");
             await Hosts.OkAsync(host, BlocksOf("Roll back", 1)[0]);
             await UseBinaryAsync(host, released);
         }

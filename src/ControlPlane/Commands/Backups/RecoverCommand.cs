@@ -89,7 +89,7 @@ internal sealed class RecoverCommand(Cluster cluster, Terminal terminal, Cancell
         {
             if (!used.Contains(node.Metadata.Name)) continue;
             terminal.Error.WriteLine($"note: node {node.Metadata.Name} is down, and has claims. If it is lost for "
-                + $"good, first run: controlplane delete node {node.Metadata.Name}");
+                + $"good, first run: controlplane host remove {node.Metadata.Name} --powered-off");
         }
 
         return lost;

@@ -64,7 +64,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "notify silence backup", "notify unsilence backup", "notify silences",
         "keys status", "keys rotate ca", "keys kubeconfig FILES/admin", "keys retire", "keys revoke --user u",
         "member list", "member add m --peer-address 127.0.0.1:1", "member promote m", "member remove m",
-        "member update m --peer-address 127.0.0.1:1",
+        "member update m --peer-address 127.0.0.1:1", "host prepare-reboot h", "host remove h --powered-off",
     ];
 
     // These start a daemon or the .NET SDK, or read only local files. TerminalOutputTests still applies to them.
