@@ -55,7 +55,8 @@ internal sealed record JobRow(SubmittedJob Job, JobState State)
                 Message = state switch
                 {
                     JobState.Failed => job.FirstFailure?.Message,
-                    JobState.Waiting or JobState.Running => TaskMessages.WaitOf(job, events, now),
+                    JobState.Waiting or JobState.Running =>
+                        TaskMessages.RestartOf(job, now) ?? TaskMessages.WaitOf(job, events, now),
                     _ => null,
                 },
             };

@@ -21,6 +21,17 @@ internal static class TaskMessages
     public static bool HasFailed(Pod pod) =>
         pod.Status.Phase == PodPhase.Failed && DisruptionOf(pod) is null && !pod.Metadata.IsBeingDeleted;
 
+    /// <summary>
+    /// Returns why a gang's tasks are being stopped, or null. Until the last has stopped, the scheduler reports only
+    /// that the replacements are too few.
+    /// </summary>
+    public static string? RestartOf(SubmittedJob job, DateTimeOffset now)
+    {
+        if (!job.IsGang || job.Pods.Any(pod => LostPods.Includes(pod, now))) return null;
+        var cause = job.Pods.Where(pod => !pod.IsFinished).Select(DisruptionOf).FirstOrDefault(one => one is not null);
+        return cause is null ? null : $"its tasks stop, and then start again together: {cause}";
+    }
+
     /// <summary>Returns what an unfinished job waits for, or null.</summary>
     /// <param name="events">Only those with the reason <c>FailedCreate</c> matter.</param>
     public static string? WaitOf(SubmittedJob job, IEnumerable<Event> events, DateTimeOffset now)

@@ -22,7 +22,7 @@ internal static class BackupProblems
             if (failures is not [var latest, ..]) continue;
 
             var what = latest.Status.Phase == VolumeCopyPhase.Failed ? "cannot be backed up" : "has a faulty backup";
-            var command = $"kubectl -n {claim.Key.Namespace} describe volumebackup {latest.Metadata.Name}";
+            var command = NextSteps.Own(claim.Key, $"describe volumebackup {latest.Metadata.Name}");
             yield return new ClusterProblem(claim.Key, ProblemRank.BackupFailed, what, latest.Status.Message!, null,
                 command, failures[^1].Status.CompletionTime!.Value);
         }

@@ -23,7 +23,7 @@ internal static class CertificateProblems
             if (cluster.Now - ClusterSnapshot.TimeOf(latest) > WarningAgeMax) continue;
 
             var since = warnings.Min(one => one.FirstTimestamp ?? ClusterSnapshot.TimeOf(one));
-            var command = $"kubectl -n {ingress.Key.Namespace} describe ingress {ingress.Key.Name}";
+            var command = NextSteps.Describe(ingress.Key);
             yield return new ClusterProblem(ingress.Key, ProblemRank.CertificateFailed, "cannot get a certificate",
                 latest.Message ?? "", null, command, since);
         }

@@ -21,7 +21,7 @@ internal static class ClaimProblems
             var loss = cluster.WarningsAbout(item.Object.Uid).FirstOrDefault(warning => warning.Reason == "ClaimLost");
             yield return new(item.Key, isLost ? ProblemRank.ServiceDown : ProblemRank.Waiting,
                 isLost ? "has lost its volume" : "is not bound", reason, null,
-                $"kubectl -n {item.Key.Namespace} describe pvc {item.Key.Name}",
+                NextSteps.Own(item.Key, $"describe pvc {item.Key.Name}"),
                 loss?.FirstTimestamp ?? claim.Metadata.CreationTimestamp);
         }
     }

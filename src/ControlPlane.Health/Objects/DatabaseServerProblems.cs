@@ -15,7 +15,7 @@ internal static class DatabaseServerProblems
             if (item.View is not DatabaseServer server || FailureOf(server) is not { } failure) continue;
             var rank = server.Status.Primary is null ? ProblemRank.ServiceDown : ProblemRank.AtRisk;
             var lines = failure.Split('\n', 2);
-            var command = $"kubectl -n {item.Key.Namespace} describe databaseserver {item.Key.Name}";
+            var command = NextSteps.Describe(item.Key);
             var since = server.Status.Conditions.Find(DatabasePhase.Ready)?.LastTransitionTime;
             yield return new ClusterProblem(item.Key, rank, "is blocked", lines[0], lines.ElementAtOrDefault(1),
                 command, since ?? server.Metadata.CreationTimestamp);

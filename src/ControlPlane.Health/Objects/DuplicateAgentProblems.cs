@@ -19,7 +19,7 @@ internal static class DuplicateAgentProblems
             if (warning is null || cluster.Now - ClusterSnapshot.TimeOf(warning) > WarningAgeMax) continue;
             var name = node.Metadata.Name;
             yield return new ClusterProblem(new ResourceKey(Node.Resource, null, name), ProblemRank.AtRisk,
-                "has an agent on another host", warning.Message ?? "", null, $"kubectl describe node {name}",
+                "has an agent on another host", warning.Message ?? "", null, $"controlplane describe node {name}",
                 warning.FirstTimestamp ?? ClusterSnapshot.TimeOf(warning));
         }
     }

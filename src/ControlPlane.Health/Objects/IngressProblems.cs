@@ -46,7 +46,7 @@ internal static class IngressProblems
 
     private static ClusterProblem ProblemOf(ClusterItem item, string what, Event cause)
     {
-        var command = $"kubectl -n {item.Key.Namespace} describe ingress {item.Key.Name}";
+        var command = NextSteps.Describe(item.Key);
         return new(item.Key, ProblemRank.ServicePartlyDown, what, cause.Message ?? "", null, command,
             cause.FirstTimestamp ?? ClusterSnapshot.TimeOf(cause));
     }

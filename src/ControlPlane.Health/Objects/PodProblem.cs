@@ -8,7 +8,7 @@ namespace ControlPlane.Health.Objects;
 /// <summary>The reason why a pod is not working.</summary>
 /// <param name="What">The symptom, worded to follow the workload's name.</param>
 /// <param name="Output">The container's last output.</param>
-/// <param name="Step">The <c>kubectl</c> arguments for the next diagnostic step.</param>
+/// <param name="Step">The <c>controlplane</c> arguments for the next diagnostic step.</param>
 internal sealed record PodProblem(string What, string Reason, string? Output, string Step, DateTimeOffset Since)
 {
     public const string Failed = "failed", Starting = "is starting";

@@ -103,6 +103,7 @@ internal static class ProblemDetector
         };
         return new(new ResourceKey(Node.Resource, null, name), ProblemRank.NodeLost,
             ready?.Status == "Unknown" ? "is unreachable" : "is not ready", $"{cause} {pods}".TrimStart(),
-            null, $"kubectl describe node {name}", ready?.LastTransitionTime ?? node.Metadata.CreationTimestamp);
+            null, $"controlplane describe node {name}",
+            ready?.LastTransitionTime ?? node.Metadata.CreationTimestamp);
     }
 }

@@ -30,7 +30,7 @@ internal static class ScheduleProblems
         var reason = $"The run of {Timestamps.Format(due)} has not started. {cause.TrimEnd('.')}.";
         if (known is not null) return known with { Reason = $"{known.Reason} {reason}" };
         var key = workload.Item.Key;
-        var command = $"kubectl -n {key.Namespace} describe {key.Resource.Kind.Kind.ToLowerInvariant()} {key.Name}";
+        var command = NextSteps.Describe(key);
         return new(key, ProblemRank.Waiting, "is blocked", reason, null, command, isOverdue ? next : due);
     }
 

@@ -64,7 +64,7 @@ internal static class WebhookProblems
             else if (call is not null)
             {
                 yield return New($"failed its last call: {call.Cause.TrimEnd('.')}", call.Since, plugin is null
-                    ? $"kubectl describe {key.Resource.Singular} {key.Name}" : $"controlplane plugin logs {plugin}");
+                    ? NextSteps.Describe(key) : $"controlplane plugin logs {plugin}");
             }
 
             ClusterProblem New(string symptom, DateTimeOffset began, string command) => ignoresFailure

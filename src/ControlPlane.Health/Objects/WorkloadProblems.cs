@@ -271,7 +271,7 @@ internal sealed class WorkloadProblems(ClusterSnapshot cluster, List<Node> lostN
     {
         var key = workload.Item.Key;
         var output = string.IsNullOrWhiteSpace(pod.Output) ? null : pod.Output.Trim();
-        return new(key, rank, pod.What, pod.Reason, output, NextSteps.Kubectl(key, pod.Step), pod.Since)
+        return new(key, rank, pod.What, pod.Reason, output, NextSteps.Own(key, pod.Step), pod.Since)
         {
             HasLogs = pod.Step.StartsWith("logs ", StringComparison.Ordinal),
             IsCausedByNode = pod.IsCausedByNode,

@@ -362,6 +362,22 @@ public sealed class JobTests : IDisposable
         Assert.Equal([null, "starts within 90s", null], messages);
     }
 
+    [Theory]
+    [InlineData("Running", "its tasks stop, and then start again together: preempted by shop/web")]
+    [InlineData("Failed", "too few")]
+    public void A_row_names_the_preemption_of_a_gang_until_its_tasks_have_stopped(string phase, string expected)
+    {
+        var preempted = PodOf("a", 0, $$"""
+            spec: {nodeName: one}
+            status:
+              phase: {{phase}}
+              conditions: [{type: DisruptionTarget, status: 'True', message: preempted by shop/web}]
+            """);
+        var replacement = PodOf("a", 1, "status: {conditions: [{type: PodScheduled, message: too few}]}");
+        var jobs = SubmittedJob.Group([JobOf("a", "ann")], [preempted, replacement]);
+        Assert.Equal(expected, JobRow.Of(jobs, [], takesTurns: true, DateTimeOffset.UnixEpoch).Single().Message);
+    }
+
     private static Job JobOf(string name, string user) => YamlDocuments.Read($$"""
         metadata:
           uid: {{name}}
