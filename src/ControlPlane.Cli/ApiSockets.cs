@@ -42,12 +42,24 @@ internal static class ApiSockets
             socket.Dispose();
             throw new WebSocketException($"{address.GetLeftPart(UriPartial.Path)} did not respond; check the server");
         }
+        catch (WebSocketException failure) when (failure.InnerException is not null)
+        {
+            // Its own message is only "Unable to connect to the remote server".
+            socket.Dispose();
+            var cause = failure.GetBaseException().Message.TrimEnd('.');
+            throw new WebSocketException(failure.WebSocketErrorCode,
+                $"{failure.Message.TrimEnd('.')}: {cause}.", failure.InnerException);
+        }
         catch
         {
             socket.Dispose();
             throw;
         }
     }
+
+    /// <summary>Returns whether the server has rejected the connection for lack of a permission.</summary>
+    public static bool IsDenied(WebSocketException failure) =>
+        failure.Message.Contains("'403'", StringComparison.Ordinal);
 
     private static async ValueTask<Stream> DialAsync(
         SocketsHttpConnectionContext context, CancellationToken cancellationToken)

@@ -84,8 +84,11 @@ internal sealed class Cluster : IDisposable
     /// <exception cref="UserException">There is no such resource. The message suggests similar names.</exception>
     public async Task<ResourceDescriptor> ResourceAsync(string typed, CancellationToken cancellationToken) =>
         await Discovery.FindByUserInputAsync(typed, cancellationToken)
-        ?? throw new UserException("the server doesn't have a resource "
-            + $"type \"{typed}\"{Hints.DidYouMean(typed, Discovery.NamesForSuggestions())}");
+        ?? throw new UserException($"the server doesn't have a resource type \"{typed}\"{HintFor(typed)}");
 
     public void Dispose() => Connection.Dispose();
+
+    private string HintFor(string typed) => typed is "app" or "apps"
+        ? "; an app is several objects, so use `controlplane app list`"
+        : Hints.DidYouMean(typed, Discovery.NamesForSuggestions());
 }

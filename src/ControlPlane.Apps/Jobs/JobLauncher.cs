@@ -102,7 +102,7 @@ internal sealed class JobLauncher(Cluster cluster, Terminal terminal)
         var job = await _store.FindAsync(name, stop);
         if (job is { IsCanceled: false }) await RequireFinishedAsync(job, stop);
         var owner = job is null ? null : OtherOwnerOf(job, await UserAsync(stop));
-        if (owner is not null) await ConfirmAsync($"This deletes job {job!.Name} of {owner}, and its results.");
+        if (job is not null) await ConfirmAsync($"This deletes job {job.Name}{Of(owner)}, and its results.");
         foreach (var attempt in job?.Attempts ?? []) await _store.DeleteAsync(attempt, stop);
 
         // Also without the job, which kubectl may have deleted.

@@ -46,7 +46,8 @@ internal sealed class ForwardedRequest(ApiConnection connection)
         }
         catch (WebSocketException lost)
         {
-            failure = new(null, $"{lost.Message} It needs access to pods/portforward") { IsUnreachable = true };
+            var remedy = ApiSockets.IsDenied(lost) ? " It needs access to pods/portforward" : "";
+            failure = new(null, lost.Message + remedy) { IsUnreachable = true };
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {

@@ -94,8 +94,7 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
         }
         catch (WebSocketException lost)
         {
-            // The exception has the status code only in its message.
-            var remedy = lost.Message.Contains("403", StringComparison.Ordinal)
+            var remedy = ApiSockets.IsDenied(lost)
                 ? DeniedRemedy
                 : "The pod, its node or a server may have stopped; try again";
             throw new UserException($"the connection to pod/{key.Name} failed: {lost.Message} {remedy}");

@@ -21,7 +21,7 @@ internal sealed class HelpWithExamples(HelpAction standard) : SynchronousCommand
         var output = parseResult.InvocationConfiguration.Output;
         standard.MaxWidth = HelpLayout.Width;
         if (parseResult.CommandResult.Command is GroupedRootCommand root) root.PrintHelp(output);
-        else standard.Invoke(parseResult);
+        else PrintStandard(parseResult, output);
         if (parseResult.CommandResult.Command is CommandWithExamples { Examples.Length: > 0 } command)
         {
             output.WriteLine("Examples:");
@@ -30,5 +30,30 @@ internal sealed class HelpWithExamples(HelpAction standard) : SynchronousCommand
         }
 
         return 0;
+    }
+
+    // In its list of commands, the library prints every argument as required.
+    private void PrintStandard(ParseResult parsed, TextWriter output)
+    {
+        using var help = new StringWriter { NewLine = output.NewLine };
+        parsed.InvocationConfiguration.Output = help;
+        standard.Invoke(parsed);
+        parsed.InvocationConfiguration.Output = output;
+        var text = help.ToString();
+        foreach (var command in parsed.CommandResult.Command.Subcommands)
+        {
+            var printed = $"\n  {command.Name}";
+            var corrected = printed;
+            foreach (var argument in command.Arguments.Where(one => !one.Hidden))
+            {
+                var name = argument.HelpName ?? argument.Name;
+                printed += $" <{name}>";
+                corrected += argument.Arity.MinimumNumberOfValues == 0 ? $" [{name}]" : $" <{name}>";
+            }
+
+            text = text.Replace(printed, corrected);
+        }
+
+        output.Write(text);
     }
 }

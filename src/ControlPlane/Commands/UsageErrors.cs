@@ -17,10 +17,12 @@ internal static class UsageErrors
         if (unmatched is not null)
         {
             var isOption = unmatched.StartsWith('-');
-            var known = isOption ? OptionsOf(parsed.CommandResult) : command.Subcommands.Select(one => one.Name);
+            var hint = isOption
+                ? Hints.DidYouMean(unmatched, OptionsOf(parsed.CommandResult))
+                : CommandHints.For(unmatched, command);
             var positional = command.Subcommands.Count > 0 ? "command" : "argument";
             var what = isOption ? "option" : positional;
-            terminal.Error.WriteLine($"error: unknown {what} \"{unmatched}\"{Hints.DidYouMean(unmatched, known)}");
+            terminal.Error.WriteLine($"error: unknown {what} \"{unmatched}\"{hint}");
             if (command.Name == "apply" && unmatched.StartsWith("--prune", StringComparison.Ordinal))
             {
                 terminal.Error.WriteLine("Use kubectl, which works with this cluster: kubectl apply --prune");

@@ -17,7 +17,7 @@ public sealed class CommandTreeTests
     [InlineData("get pods -o xml",
         "error: --output: \"xml\" is not one of wide, yaml, json, name\nSee 'controlplane get --help'.\n")]
     [InlineData("completion tcsh",
-        "error: \"tcsh\" is not one of bash, zsh, fish\nSee 'controlplane completion --help'.\n")]
+        "error: \"tcsh\" is not one of bash, zsh, fish, powershell\nSee 'controlplane completion --help'.\n")]
     [InlineData("logs x --tail many", "error: --tail: \"many\" is not a number\nSee 'controlplane logs --help'.\n")]
     [InlineData("logs x --since soon",
         "error: --since: \"soon\" is not an age or a time with a zone; use a value such as 10m, 2d, "
@@ -33,6 +33,29 @@ public sealed class CommandTreeTests
         Assert.Equal(ExitCode.UsageError, await RunAsync(line));
         Assert.Equal(expected, _error.ToString());
         Assert.Empty(_out.ToString());
+    }
+
+    [Theory]
+    [InlineData("db shell", "app db")]
+    [InlineData("plugin delete a", "remove")]
+    [InlineData("app delete", "destroy")]
+    [InlineData("job status a", "list")]
+    [InlineData("app describe", "status")]
+    [InlineData("notify disable", "off")]
+    [InlineData("backup off", "disable")]
+    public async Task A_synonym_or_a_nested_command_is_suggested(string line, string meant)
+    {
+        Assert.Equal(ExitCode.UsageError, await RunAsync(line));
+        Assert.Contains($"; did you mean \"{meant}\"?", _error.ToString());
+    }
+
+    [Theory]
+    [InlineData("app --help", "\n  rollback [RELEASE] ")]
+    [InlineData("job --help", "\n  fetch <NAME> [DIR] ")]
+    public async Task A_list_of_commands_shows_which_arguments_are_optional(string line, string expected)
+    {
+        Assert.Equal(ExitCode.Success, await RunAsync(line));
+        Assert.Contains(expected, _out.ToString());
     }
 
     [Fact]

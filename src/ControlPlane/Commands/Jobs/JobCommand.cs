@@ -97,7 +97,7 @@ internal static class JobCommand
         Terminal terminal, string verb, string description, Func<JobLauncher, string, CancellationToken, Task> end)
     {
         var confirmation = new Confirmation(terminal);
-        confirmation.Option.Description = "Do not ask on a terminal about another user's job";
+        if (verb == "cancel") confirmation.Option.Description = "Do not ask on a terminal about another user's job";
         var others = new ObjectArgument<string[]>("MORE", "jobs")
         {
             Description = "Further jobs",

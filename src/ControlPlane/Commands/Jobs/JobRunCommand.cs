@@ -110,6 +110,12 @@ internal sealed class JobRunCommand
         {
             var request = RequestOf(parsed);
             request.Validate();
+            if (parsed.GetValue(_tty) && OperatingSystem.IsWindows())
+            {
+                terminal.Error.WriteLine("warning: --tty has no effect on Windows, so the command gets no terminal; "
+                    + "for one, use the Linux client in WSL");
+            }
+
             using var cluster = options.Connect(parsed, terminal);
             return await new JobLauncher(cluster, terminal).RunAsync(request, stop);
         });
