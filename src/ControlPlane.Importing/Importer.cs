@@ -9,6 +9,7 @@ using ControlPlane.Client.Yaml;
 using ControlPlane.Importing.Compose;
 using ControlPlane.Importing.Schedulers;
 using ControlPlane.Importing.Sources;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Importing;
 
@@ -40,7 +41,8 @@ internal sealed class Importer(Func<string, string?> environment)
     public void AddPaths(IReadOnlyList<string> paths)
     {
         var files = paths.SelectMany(path => !Directory.Exists(path) ? [path]
-            : FilesIn(new(path)).Select(file => Path.Join(path, Path.GetRelativePath(path, file)))).Distinct().ToList();
+            : FilesIn(new(path)).Select(file => SlashPath.Combine(path, LocalPath.Relative(path, file))))
+            .Distinct().ToList();
         RemoveIncluded(files);
         var known = files.ToHashSet();
         var named = paths.ToHashSet();
@@ -149,7 +151,7 @@ internal sealed class Importer(Func<string, string?> environment)
             }
         }
 
-        files.RemoveAll(file => File.Exists(file) && included.Contains(Path.GetFullPath(file)));
+        files.RemoveAll(file => File.Exists(file) && included.Contains(LocalPath.Absolute(file)));
     }
 
     private static bool IsOfInput(Exception error) =>
@@ -248,7 +250,7 @@ internal sealed class Importer(Func<string, string?> environment)
             _ => [],
         });
 
-    private static string OverrideOf(string file) => Path.ChangeExtension(file, $"override{Path.GetExtension(file)}");
+    private static string OverrideOf(string file) => LocalPath.WithVariant(file, "override");
 
     private void Try(Action convert)
     {

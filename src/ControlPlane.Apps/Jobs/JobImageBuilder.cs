@@ -6,6 +6,7 @@ using ControlPlane.Apps.Versions;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
 using ControlPlane.Images.Registries;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Jobs;
 

@@ -1,7 +1,7 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Apps.Recipes;
-using ControlPlane.Images;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Planning;
 

@@ -27,7 +27,7 @@ internal static class ImagePush
 
         // The lowest level of amd64 that an image has is chosen. Only a node knows whether it can run that.
         var target = new ImagePlatform("linux", architecture, architecture == "amd64" ? "v4" : null);
-        return new(cluster.Connection, registries, DockerConfig) { Target = target };
+        return new(cluster.Connection, registries, DockerConfig, target);
     }
 
     /// <summary>Pushes with a progress bar, and prints the result.</summary>

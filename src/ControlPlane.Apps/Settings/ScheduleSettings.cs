@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Schedules;
 
 namespace ControlPlane.Apps.Settings;
 
@@ -16,8 +15,9 @@ internal sealed record ScheduleSettings(string Name, JsonNode? Document)
     [
         new("schedule", SettingRule.IsCron, SettingRule.CronExpected),
         SettingRule.Text("command"),
-        new("timeZone", value => value.Text() != "" && TimeZones.TryFind(value.Text(), out _),
-            "a zone such as Europe/Paris"),
+
+        // Only the server knows which zones exist. ScheduleWriter asks it before the build.
+        new("timeZone", value => value.Text() != "", "a zone such as Europe/Paris") { Schema = SettingSchemas.Text },
         SettingRule.Count("retries"),
         SettingRule.Timeout("timeout"),
     ];

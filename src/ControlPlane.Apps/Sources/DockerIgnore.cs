@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
-using ControlPlane.Images;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Sources;

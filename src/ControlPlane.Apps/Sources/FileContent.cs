@@ -17,6 +17,9 @@ internal enum FileContentKind
 
     /// <summary>What a checkout without Git LFS has in place of a file.</summary>
     LfsPointer,
+
+    /// <summary>A script whose carriage returns Linux would read as part of its commands.</summary>
+    CrlfScript,
 }
 
 /// <summary>Recognizes by its first bytes a file that should not be deployed unnoticed.</summary>
@@ -32,10 +35,24 @@ internal static partial class FileContent
     public static FileContentKind KindOf(FileInfo file)
     {
         if (!file.Exists || file.Length == 0 || file.LinkTarget is not null) return FileContentKind.Ordinary;
-        var text = Sample(file);
+        using var content = file.OpenRead();
+        var start = ReadStart(content, (int)Math.Min(file.Length, SampleBytes));
+        var text = Decode(start, content);
         if (LfsPointer().IsMatch(text)) return FileContentKind.LfsPointer;
         if (IsOwnSecret(text)) return FileContentKind.OwnSecret;
-        return IsSensitive(file.Name, text) ? FileContentKind.Sensitive : FileContentKind.Ordinary;
+        if (IsSensitive(file.Name, text)) return FileContentKind.Sensitive;
+        return IsCrlfScript(file.Name, start) ? FileContentKind.CrlfScript : FileContentKind.Ordinary;
+    }
+
+    private static bool IsCrlfScript(string name, ReadOnlySpan<byte> start)
+    {
+        // JvmRecipe converts these.
+        if (name is "gradlew" or "mvnw") return false;
+        if (name.EndsWith(".sh") || name.EndsWith(".bash")) return start.IndexOf("\r\n"u8) >= 0;
+
+        // Other interpreters accept CRLF, but the kernel does not in the line that names them.
+        var hasInterpreter = start.StartsWith("#!/"u8) || start.StartsWith("#! /"u8);
+        return hasInterpreter && start.IndexOf((byte)'\n') is > 0 and var end && start[end - 1] == '\r';
     }
 
     private static bool IsOwnSecret(string text)
@@ -66,11 +83,9 @@ internal static partial class FileContent
         && TokenIssuers.Any(Encoding.UTF8.GetString(Base64Url.DecodeFromChars(payload)).Contains);
 
     // Undoes what commonly happens to such files: gzip, PowerShell's UTF-16, and base64 for a CI's settings.
-    private static string Sample(FileInfo file)
+    private static string Decode(byte[] start, FileStream content)
     {
-        using var content = file.OpenRead();
-        var bytes = ReadStart(content, (int)Math.Min(file.Length, SampleBytes));
-        if (bytes is [0x1f, 0x8b, ..]) bytes = Decompress(content);
+        var bytes = start is [0x1f, 0x8b, ..] ? Decompress(content) : start;
         using var reader = new StreamReader(new MemoryStream(bytes), Encoding.Latin1);
         var text = reader.ReadToEnd();
         if (Base64.IsValid(text)) text = Encoding.Latin1.GetString(Convert.FromBase64String(text));

@@ -42,6 +42,9 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
         files.Remove("as credentials, keys or dumps from controlplane", kinds[FileContentKind.OwnSecret]);
         RejectPointers([.. kinds[FileContentKind.LfsPointer]]);
         files.HandleSensitive(root, definition, [.. kinds[FileContentKind.Sensitive]]);
+        files.Warn("these scripts have CRLF line endings, with which Linux fails to run them",
+            kinds[FileContentKind.CrlfScript].Where(path => !Project.IsInDependency(path)),
+            "save them with LF, and add `* text=auto eol=lf` to .gitattributes");
         if (isIgnored is not null) files.WarnOfIgnored(root, isIgnored, wanted);
         files.Warn("links that lead out of the directory have no target in the image",
             files.Paths.Where(path => !Project.IsInDependency(path) && LeadsOutside(root, path)),

@@ -2,7 +2,6 @@ using System.Text.RegularExpressions;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Recipes;
 using ControlPlane.Apps.Settings;
-using ControlPlane.Images;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Sources;

@@ -1,6 +1,7 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using ControlPlane.Images.Layers;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Publishing;
 

@@ -20,8 +20,11 @@ public sealed class ImagePublisher : IDisposable
     private long _totalBytes;
 
     /// <param name="dockerConfig">The file with the logins of other registries. It need not exist.</param>
-    public ImagePublisher(ApiConnection cluster, RegistryAddresses addresses, string dockerConfig)
+    /// <param name="target">The cluster's platform.</param>
+    internal ImagePublisher(
+        ApiConnection cluster, RegistryAddresses addresses, string dockerConfig, ImagePlatform target)
     {
+        Target = target;
         _logins = new(dockerConfig) { OnWarning = cluster.OnWarning };
         _http = new(new ClusterRegistryHandler(cluster) { ReusesConnections = true });
         _registries = new(_http, addresses, TimeProvider.System) { LoginFile = dockerConfig };
@@ -31,7 +34,7 @@ public sealed class ImagePublisher : IDisposable
     public int Owner { get; set; }
 
     /// <summary>The platform to select from an index.</summary>
-    internal ImagePlatform Target { get; init; } = ImagePlatform.OfHost;
+    internal ImagePlatform Target { get; }
 
     /// <summary>The bytes of the current push. A layer from another registry counts twice: down and up.</summary>
     public (long Done, long Total) Progress =>

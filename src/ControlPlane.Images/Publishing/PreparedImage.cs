@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Publishing;
 

@@ -72,7 +72,7 @@ internal static class ComposeContainer
         foreach (var file in service["env_file"].Items)
         {
             var path = SourceFiles.Beside(file.File, (file.IsObject ? file["path"] : file).Required);
-            var isOptional = file.IsObject && file["required"].Flag == false && !Path.Exists(path);
+            var isOptional = file.IsObject && file["required"].Flag == false && !LocalPath.Exists(path);
             var isRaw = file.IsObject && file["format"].OneOf("raw") is not null;
             var values = variables.ReadFile(file, path, own, ofFiles, isRaw);
             if (values is not null) file.Warn($"the manifests contain the variables of {path}");

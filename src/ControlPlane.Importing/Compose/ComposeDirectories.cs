@@ -1,4 +1,5 @@
 using ControlPlane.Importing.Sources;
+using ControlPlane.Platform;
 using static ControlPlane.Importing.Pods.ManifestParts;
 
 namespace ControlPlane.Importing.Compose;
@@ -30,7 +31,7 @@ internal sealed class ComposeDirectories
                 var own = Normalize(source);
                 if (homes.TryGetValue(service.Name, out var home) && source is ['.', ..] && !source.Contains('\0'))
                 {
-                    own = Normalize(Path.GetRelativePath(home, SourceFiles.Beside(file, source)));
+                    own = Normalize(LocalPath.Relative(home, SourceFiles.Beside(file, source)));
                 }
 
                 if (!HoldsData(service, own, source, target)) continue;
@@ -63,7 +64,7 @@ internal sealed class ComposeDirectories
         try
         {
             return Directory.Exists(directory) && Directory.EnumerateFileSystemEntries(directory)
-                .Any(entry => !SourceFiles.IsPlaceholder(Path.GetFileName(entry)));
+                .Any(entry => !SourceFiles.IsPlaceholder(LocalPath.NameOf(entry)));
         }
         catch (UnauthorizedAccessException)
         {
@@ -96,12 +97,12 @@ internal sealed class ComposeDirectories
     private bool IsFile(string source, string target)
     {
         var local = LocalPathOf(source);
-        if (Path.Exists(local)) return !Directory.Exists(local);
+        if (LocalPath.Exists(local)) return !Directory.Exists(local);
         return HasFileName(source) && HasFileName(target);
 
-        static bool HasFileName(string path) => Path.GetFileName(path) is var name
+        static bool HasFileName(string path) => SlashPath.NameOf(path) is var name
             && (name is ".env" or [>= 'A' and <= 'Z', .., 'f', 'i', 'l', 'e']
-                || Path.GetExtension(name.TrimStart('.')) is [_, > '9', _, ..]);
+                || name.TrimStart('.').Split('.') is [_, .., [> '9', _, ..]]);
     }
 
     private string LocalPathOf(string source)

@@ -39,8 +39,8 @@ internal sealed partial class ComposeImport
             ?? (name == ProjectNameVariable ? _projectName : null), _unset);
         Project = new(document, file, warnings) { Interpolate = _variables.Substitute, Losses = [] };
         var project = (Project["name"].IsObject ? null : Project["name"].Text)
-            ?? Path.GetFileName(Path.GetDirectoryName(Path.GetFullPath(file)));
-        _projectName = string.Concat($"{project}".ToLowerInvariant()
+            ?? LocalPath.NameOf(LocalPath.DirectoryOf(LocalPath.Absolute(file)));
+        _projectName = string.Concat(project.ToLowerInvariant()
             .Where(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_')).TrimStart('-', '_');
         _services = ComposeMerge.ServicesOf(document) != document ? Project["services"].Members
             : Project.Members.FindAll(member => member.IsObject && !member.Name.StartsWith("x-"));

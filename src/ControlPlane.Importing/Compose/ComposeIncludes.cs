@@ -53,7 +53,7 @@ internal sealed class ComposeIncludes(ICollection<string> warnings)
             .ConvertAll(path => Locate(parent, path));
         if (paths.Count == 0) throw new ImportException($"{parent}: include: an entry has no path; add one");
         var given = entry.TextOrNull("project_directory");
-        var home = given is null ? Path.GetDirectoryName(paths[0])! : Locate(parent, given);
+        var home = given is null ? LocalPath.DirectoryOf(paths[0]) : Locate(parent, given);
         JsonObject merged = [];
         foreach (var path in paths)
         {
@@ -74,16 +74,16 @@ internal sealed class ComposeIncludes(ICollection<string> warnings)
         }
 
         var envFiles = TextsOf(entry.At("env_file")).Select(path => Locate(parent, path));
-        EnvFiles.AddRange(envFiles.DefaultIfEmpty(Path.Combine(home, ".env")));
+        EnvFiles.AddRange(envFiles.DefaultIfEmpty(LocalPath.Combine(home, ".env")));
         foreach (var (name, _) in merged.Object("services") ?? []) Homes.TryAdd(name, home);
-        var prefix = Path.GetRelativePath(Locate(parent, "."), home).Replace('\\', '/');
+        var prefix = LocalPath.Relative(Locate(parent, "."), home);
         if (prefix != ".") Rebase(merged, prefix);
         return merged;
     }
 
     private static string Locate(string file, string path) => path.Contains('\0') || path == ""
         ? throw new ImportException($"{file}: include: a path is empty or invalid; correct it")
-        : Path.GetFullPath(SourceFiles.Beside(file, path));
+        : LocalPath.Absolute(SourceFiles.Beside(file, path));
 
     private static void Rebase(JsonObject document, string prefix)
     {

@@ -61,7 +61,7 @@ internal static class ComposeMerge
         return upper.Object("services")?.Any(service => ServicesOf(lower).Has(service.Key)
             && (service.Value.At("image") ?? service.Value.At("build") ?? service.Value.At("extends")) is null) == true;
 
-        static string? DirectoryOf(string file) => Path.GetDirectoryName(Path.GetFullPath(file));
+        static string DirectoryOf(string file) => LocalPath.DirectoryOf(LocalPath.Absolute(file));
     }
 
     /// <summary>Replaces each service that extends another one with the merged service.</summary>
@@ -82,7 +82,7 @@ internal static class ComposeMerge
                 homeFile = SourceFiles.Beside(homeFile, other);
                 home = SourceFiles.Parse(SourceFiles.ReadReferenced(homeFile) ?? [], homeFile) is [JsonObject found]
                     ? found : throw new ImportException($"{location}: {homeFile} is missing or not a Compose file");
-                if (Path.GetDirectoryName(other) is not ("" or "."))
+                if (LocalPath.DirectoryOf(other) is not ("" or "."))
                 {
                     warnings.Add($"{location}: paths in {other} are taken as relative to {file}; check them");
                 }

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
+using ControlPlane.Platform;
 using static ControlPlane.Importing.Pods.ManifestParts;
 
 namespace ControlPlane.Importing.Compose;
@@ -97,7 +98,7 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
         else if (type == "bind" && source is [_, ':', '/' or '\\', ..]) volume.ReportLoss(WindowsPath);
         else if (type == "bind")
         {
-            Mount(volume, source is ['.' or '~', ..] ? source : Path.Combine(".", source), target, isReadOnly);
+            Mount(volume, source is ['.' or '~', ..] ? source : SlashPath.Combine(".", source), target, isReadOnly);
         }
         else volume.ReportLoss($"the mount, whose type {type} is not converted");
     }
@@ -198,7 +199,7 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
         var directory = SourceFiles.Beside(volume.File, "");
         foreach (var part in parts.Where(part => part is not ("" or ".")))
         {
-            directory = Path.Combine(directory, part);
+            directory = LocalPath.Combine(directory, part);
             if (new DirectoryInfo(directory).LinkTarget is not null) return false;
         }
 
@@ -212,7 +213,7 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
         {
             manifest.ObjectOrNew("data")[$"file-{index}"] = Convert.ToBase64String(content);
             CheckResolver(volume, $"{source.TrimEnd('/')}/{path}", content);
-            var mode = ModeOf(Path.Combine(directory, path), content);
+            var mode = ModeOf(LocalPath.Combine(directory, path), content);
             settings.Include("items", Map(("key", $"file-{index}"), ("path", path), ("mode", mode)));
         }
 
@@ -283,7 +284,7 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
         var volume = isSecret ? main.Pod.AddVolume(null, "secret", Map(("secretName", name)))
             : main.Pod.AddVolume(null, "configMap", Map(("name", name)));
         var target = (use.IsObject ? use["target"].Text : null) ?? declared.Name;
-        main.Mount(volume, Path.Combine(isSecret ? "/run/secrets" : "/", target), isReadOnly: true, Key);
+        main.Mount(volume, SlashPath.Combine(isSecret ? "/run/secrets" : "/", target), isReadOnly: true, Key);
     }
 
     private void AddFile(string name, byte[] content, bool isSecret)

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
+using ControlPlane.Platform;
 using static ControlPlane.Importing.Pods.ManifestParts;
 
 namespace ControlPlane.Importing.Schedulers;
@@ -14,7 +15,7 @@ internal static class MarathonImport
     /// <param name="parent">The ID of the enclosing group.</param>
     public static IEnumerable<JsonObject> Convert(SourceField item, string parent = "/")
     {
-        var id = Path.Combine(parent, IsGroup(item) ? item["id"].Text ?? "" : item["id"].Required);
+        var id = SlashPath.Combine(parent, IsGroup(item) ? item["id"].Text ?? "" : item["id"].Required);
         item["dependencies"].LeaveOut("all workloads start at once, and restart until what they need is there");
         if (!IsGroup(item)) return item["containers"].Exists ? ConvertPod(item, id) : ConvertApp(item, id);
         return item["apps"].Items.Concat(item["pods"].Items).Concat(item["groups"].Items)

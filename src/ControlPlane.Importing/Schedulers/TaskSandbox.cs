@@ -1,6 +1,7 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
+using ControlPlane.Platform;
 using static ControlPlane.Importing.Pods.ManifestParts;
 
 namespace ControlPlane.Importing.Schedulers;
@@ -37,7 +38,7 @@ internal static class TaskSandbox
     }
 
     /// <summary>Resolves a mount path, which may be relative to the sandbox.</summary>
-    public static string PathOf(SourceField path) => Path.Combine(Root, path.Required);
+    public static string PathOf(SourceField path) => SlashPath.Combine(Root, path.Required);
 
     /// <summary>Converts volumes that have a <c>containerPath</c> and a source.</summary>
     public static void ReadVolumes(this ImportedContainer container, SourceField volumes, SourceField secrets)
@@ -51,7 +52,7 @@ internal static class TaskSandbox
             var isReadOnly = volume["mode"].OneOf("RO", "RW") == "RO";
             if (host.Text is null or ['/', ..])
             {
-                mounted[path] = AddVolume(container.Pod, $"{Path.GetFileName(path)}-{volume.Name}", volume, secrets);
+                mounted[path] = AddVolume(container.Pod, $"{SlashPath.NameOf(path)}-{volume.Name}", volume, secrets);
                 container.Mount(mounted[path], path, isReadOnly, volume["secret"].Exists ? "value" : null);
             }
             else if (mounted.TryGetValue(PathOf(host), out var shared)) container.Mount(shared, path, isReadOnly);

@@ -25,7 +25,7 @@ internal static class SourceFiles
         [.. YamlDocuments.ReadUntyped(content, path).Select(document => document.Root)];
 
     /// <summary>Resolves a path that is relative to a file.</summary>
-    public static string Beside(string file, string path) => Path.Combine(Path.GetDirectoryName(file) ?? "", path);
+    public static string Beside(string file, string path) => LocalPath.Combine(LocalPath.DirectoryOf(file), path);
 
     /// <summary>
     /// Returns the files below a directory by relative path, or null unless it has only a few small text files.
@@ -44,7 +44,7 @@ internal static class SourceFiles
                 if (index == EntriesMax || entry.LinkTarget is not null || entry.Name is ['.', '.', ..]) return null;
                 if (entry is DirectoryInfo || IsPlaceholder(entry.Name)) continue;
                 if (ReadReferenced(entry.FullName) is not { } content || !IsText(content)) return null;
-                files[Path.GetRelativePath(directory, entry.FullName).Replace('\\', '/')] = content;
+                files[LocalPath.Relative(directory, entry.FullName)] = content;
             }
         }
         catch (UnauthorizedAccessException)
@@ -62,7 +62,7 @@ internal static class SourceFiles
 
     /// <summary>Returns a file's content, or null if it is missing, a directory, or larger than 512 KiB.</summary>
     public static byte[]? ReadReferenced(string path) => !File.Exists(path) ? null
-        : (File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true) ?? new FileInfo(path)) switch
+        : (File.ResolveLinkTarget(LocalPath.Absolute(path), returnFinalTarget: true) ?? new FileInfo(path)) switch
         {
             // Pipes and devices have no length, and opening one could block.
             FileInfo { Exists: true, Length: 0 } => [],

@@ -5,7 +5,6 @@ using System.Text;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Sources;
 using ControlPlane.Harness;
-using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
 using ControlPlane.Platform;
 

@@ -153,7 +153,9 @@ public abstract class AppFormatTests(string commit, bool hasShortDrain)
     {
         using var scratch = new Scratch();
         Assert.NotEmpty(_golden.Items("errors"));
-        Assert.All(_golden.Items("errors"), golden =>
+
+        // Only the server rejects an unknown time zone.
+        Assert.All(_golden.Items("errors").Where(golden => !golden.Text("appfile").Contains("Mars")), golden =>
         {
             File.WriteAllText(scratch[Appfile.FileName], golden.Text("appfile"));
             var error = Assert.Throws<UserException>(

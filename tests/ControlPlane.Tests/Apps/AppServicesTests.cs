@@ -50,7 +50,7 @@ public sealed class AppServicesTests : IDisposable
     [InlineData("schedules: {a: {command: x}}", "schedules.a.schedule is null; it must be a cron expression")]
     [InlineData("schedules: {a: {command: x, schedule: 0 0 30 2 *}}", "schedules.a.schedule is \"0 0 30 2 *\"")]
     [InlineData("schedules: {a: {schedule: '@daily'}}", "schedules.a.command is null")]
-    [InlineData("schedules: {a: {timeZone: Paris}}", "schedules.a.timeZone is \"Paris\"")]
+    [InlineData("schedules: {a: {timeZone: 1}}", "schedules.a.timeZone is 1")]
     [InlineData("schedules: {web: {}}", "schedules.web has the name of a process")]
     [InlineData("schedules: {Clean_Up: {}}", "the name of schedules.Clean_Up must be")]
     public void An_invalid_field_is_named(string yaml, string message) =>

@@ -7,6 +7,7 @@ using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Apps;
 
+[Trait("System", "Any")]
 public sealed class AppSettingsTests : IDisposable
 {
     private readonly string _root = Directory.CreateTempSubdirectory("app-").FullName;

@@ -5,6 +5,7 @@ using ControlPlane.Images.Registries;
 
 namespace ControlPlane.Tests.Apps;
 
+[Trait("System", "Any")]
 public sealed class DockerLoginsTests : IDisposable
 {
     private readonly Scratch _scratch = new();

@@ -7,6 +7,7 @@ using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Apps;
 
+[Trait("System", "Any")]
 public sealed class FileSelectionTests : IDisposable
 {
     private const string Key = "-----BEGIN PRIVATE KEY-----\nAAAAAAAAAAAAAAAAAAAAAAAAAAAA\n-----END PRIVATE KEY-----\n";
@@ -31,6 +32,22 @@ public sealed class FileSelectionTests : IDisposable
 
         Write("Appfile.yaml", "include: [pl*]");
         Assert.Equal([".dockerignore", "Appfile.yaml", "plain"], (await SelectAsync()).Paths);
+    }
+
+    [Theory]
+    [InlineData("start.sh", "echo a\necho b\r\n", true)]
+    [InlineData("bin/rails", "#!/usr/bin/env ruby\r\n", true)]
+    [InlineData("train.py", "#!/usr/bin/env python\nprint(1)\r\n", false)]
+    [InlineData("start.sh", "#!/bin/sh\nprintf 'a\\r\\n'\n", false)]
+    [InlineData("main.rs", "#![no_std]\r\n", false)]
+    [InlineData("gradlew", "#!/bin/sh\r\n", false)]
+    [InlineData("node_modules/a/cli.js", "#!/usr/bin/env node\r\n", false)]
+    public async Task A_script_that_CRLF_breaks_is_named_and_uploaded(string path, string content, bool isNamed)
+    {
+        Write(path, content);
+        var files = await SelectAsync();
+        Assert.Contains(path, files.Paths);
+        Assert.Equal(isNamed, files.Warnings.Exists(one => one.Contains("CRLF") && one.Contains($": {path};")));
     }
 
     [Theory]

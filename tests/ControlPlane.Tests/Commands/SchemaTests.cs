@@ -8,7 +8,8 @@ using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Commands;
 
-/// <summary>The schemas for editors. <c>.ci/long clients</c> gives them to an independent validator.</summary>
+/// <summary>The schemas for editors. <c>SchemaValidatorTests</c> gives them to an independent validator.</summary>
+[Trait("System", "Any")]
 public sealed class SchemaTests
 {
     [Fact]

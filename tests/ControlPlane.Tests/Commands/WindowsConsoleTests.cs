@@ -2,6 +2,7 @@ using ControlPlane.Cli;
 
 namespace ControlPlane.Tests.Commands;
 
+[Trait("System", "Any")]
 public sealed class WindowsConsoleTests
 {
     private const string Delete = "controlplane delete pvc keep";

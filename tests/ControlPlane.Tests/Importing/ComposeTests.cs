@@ -16,6 +16,7 @@ using ControlPlane.Tests.InMemory;
 namespace ControlPlane.Tests.Importing;
 
 /// <summary>The expected variables and merges are those of <c>docker compose config</c>.</summary>
+[Trait("System", "Any")]
 public sealed class ComposeTests : IDisposable
 {
     private readonly Scratch _scratch = new();

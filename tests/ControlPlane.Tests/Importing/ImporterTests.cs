@@ -11,6 +11,7 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Importing;
 
+[Trait("System", "Any")]
 public sealed class ImporterTests
 {
     private static readonly string Home = Path.Combine(Repository.Root, "tests/ControlPlane.Tests/Importing/Files");

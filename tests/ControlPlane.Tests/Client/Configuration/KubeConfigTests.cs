@@ -4,6 +4,7 @@ using ControlPlane.Client.Configuration;
 
 namespace ControlPlane.Tests.Client.Configuration;
 
+[Trait("System", "Any")]
 public sealed class KubeConfigTests
 {
     [Fact]
@@ -76,8 +77,11 @@ public sealed class KubeConfigTests
             KubeConfigWriter.Write(path, "old");
             KubeConfigWriter.Write(path, "new");
             Assert.Equal("new", File.ReadAllText(path));
-            Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(path));
             Assert.Single(Directory.GetFiles(Path.GetDirectoryName(path)!));
+
+            // There the file inherits its directory's ACL.
+            if (OperatingSystem.IsWindows()) return;
+            Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(path));
         }
         finally
         {

@@ -4,6 +4,7 @@ using ControlPlane.Client.Yaml;
 namespace ControlPlane.Tests.Client.Yaml;
 
 /// <summary>Tests files as editors, shells and templates produce them. The expected values are kubectl's.</summary>
+[Trait("System", "Any")]
 public sealed class SavedFilesTests
 {
     [Theory]

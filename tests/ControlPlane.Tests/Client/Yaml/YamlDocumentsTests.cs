@@ -6,6 +6,7 @@ using CsCheck;
 
 namespace ControlPlane.Tests.Client.Yaml;
 
+[Trait("System", "Any")]
 public sealed class YamlDocumentsTests
 {
     [Theory]
