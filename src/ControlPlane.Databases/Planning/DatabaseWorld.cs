@@ -35,7 +35,7 @@ internal sealed record DatabaseWorld(
     /// <summary>Whether the controller runs the planner, and may store the fields of version level 8.</summary>
     public bool HasLevel8 { get; init; }
 
-    /// <summary>After a rotation: the other pods and workloads that may name one of its Secrets.</summary>
+    /// <summary>After a rotation: the pods and workloads that may name its Secrets, and its apps' configs.</summary>
     public DatabaseSnapshot Readers { get; init; } = new([]);
 
     /// <summary>Whether a deploy writes the settings.</summary>

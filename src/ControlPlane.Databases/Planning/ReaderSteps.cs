@@ -40,6 +40,29 @@ internal static class ReaderSteps
         return [.. stale.Select(pod => $"pod/{pod.Text("metadata", "name")}")];
     }
 
+    /// <summary>Returns the app to which a Secret belongs if that is a copy of a client's config, or null.</summary>
+    public static string? AppOfConfig(DatabaseObjects database, string secret) =>
+        secret.Split(".config-") is [var app, _]
+        && (app == database.App || database.Spec.Clients.Any(client => client.App == app)) ? app : null;
+
+    /// <summary>Returns the apps that run with a copy of the URL from before a rotation.</summary>
+    public static List<string> StaleAppsOf(DatabaseWorld world)
+    {
+        if (world.Credentials is null) return [];
+        var host = $"@{world.Declared.Host}:";
+        var password = DatabaseCredentials.PasswordOf(world.Credentials);
+        var stale = world.Readers.All(Secret.Resource).Where(config => (config.Object("data") ?? [])
+            .Select(entry => DatabaseCredentials.Decode(entry.Value.Text()))
+            .Any(value => value.Contains(host) && !value.Contains(password)));
+        var apps = stale.Select(config => AppOfConfig(world.Declared, config.Text("metadata", "name")));
+        return [.. apps.OfType<string>().Distinct()];
+    }
+
+    public static IEnumerable<string> SecretsInVariables(JsonObject? pod) =>
+        pod.Items("initContainers").Concat(pod.Items("containers")).SelectMany(container =>
+            container.Items("env").Select(variable => variable.Text("valueFrom", "secretKeyRef", "name"))
+                .Concat(container.Items("envFrom").Select(source => source.Text("secretRef", "name"))));
+
     private static bool HasPublishedNewPassword(DatabaseWorld world)
     {
         var uid = world.Credentials.TextOrNull("metadata", "uid");
@@ -63,11 +86,6 @@ internal static class ReaderSteps
 
     private static bool NamesSecret(DatabaseWorld world, IEnumerable<string> secrets) =>
         secrets.Any(name => name == world.Declared.Name || name == world.Declared.UrlSecretName);
-
-    private static IEnumerable<string> SecretsInVariables(JsonObject? pod) =>
-        pod.Items("initContainers").Concat(pod.Items("containers")).SelectMany(container =>
-            container.Items("env").Select(variable => variable.Text("valueFrom", "secretKeyRef", "name"))
-                .Concat(container.Items("envFrom").Select(source => source.Text("secretRef", "name"))));
 
     private static IEnumerable<string> SecretsInVolumes(JsonObject? pod) => pod.Items("volumes").SelectMany(volume =>
         volume.Items("projected", "sources").Select(source => source.Text("secret", "name"))

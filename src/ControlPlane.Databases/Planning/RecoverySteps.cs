@@ -203,7 +203,7 @@ internal static class RecoverySteps
         var restore = target.NewObject(VolumeRestore.Resource, name);
         var spec = restore.ObjectOrNew("spec");
         spec["claim"] = target.Claim;
-        spec["backup"] = backup;
+        spec["backup"] = RecoveryTarget.OfBackupName(backup)?.BackupName ?? backup;
         if (backupNamespace is not null) spec["backupNamespace"] = backupNamespace;
         if (world.FindClaim(target.Claim) is not null)
         {

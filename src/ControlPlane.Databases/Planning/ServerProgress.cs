@@ -82,6 +82,9 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
             status = status with { AppliedSpec = SettingsOf(world.Declared.Spec) };
         }
 
+        // A request may have removed what the settings wait for.
+        var mayRetry = operation.Failure is null && status.RetryTime is not null;
+        if (mayRetry) status = status with { RetryTime = world.Now };
         if (!DatabaseAction.AppliesSettings(operation.Request.Action)) return status;
 
         // The settings of a failed deploy must not take effect later, and a failed trial would fail again.

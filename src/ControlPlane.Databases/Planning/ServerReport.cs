@@ -127,6 +127,11 @@ internal sealed class ServerReport(DatabaseWorld world, DatabaseServerStatus sta
             return $"restart what has the replaced password: {string.Join(", ", stale.Take(PodsShownMax))}{rest}";
         }
 
+        if (ReaderSteps.StaleAppsOf(world) is [_, ..] apps)
+        {
+            return $"deploy the apps that have the replaced password: {string.Join(", ", apps)}";
+        }
+
         if (LastBackupFailure() is { } failure) return failure;
         if (IsUnarchived) return "the archive lacks the newest commits; see `controlplane get events`";
         return world.ClaimOf(DatabaseMembers.First) is { } claim ? world.Database.SizeProblemOf(claim) : null;

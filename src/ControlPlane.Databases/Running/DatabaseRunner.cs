@@ -243,7 +243,27 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
                 list.Items.Where(item => item.Content.Span.IndexOf(name) >= 0 && !database.Owns(item.ToDocument())));
         }
 
+        readers.AddRange(await ReadConfigsAsync(database, stop));
         return readers;
+    }
+
+    // Only those with which a pod runs, because earlier releases keep theirs.
+    private async Task<List<ResourceObject>> ReadConfigsAsync(DatabaseObjects database, CancellationToken stop)
+    {
+        var apps = database.Spec.Clients.Select(one => one.App).OfType<string>().Append(database.App);
+        var selector = $"{AppLabels.App} in ({string.Join(',', apps)})";
+        var pods = await client.ListAsync(Pod.Resource, new(database.Namespace, selector), stop);
+        var names = pods.Items.Where(pod => pod.As<Pod>().IsAlive)
+            .SelectMany(pod => ReaderSteps.SecretsInVariables(pod.ToDocument().Object("spec")))
+            .Where(name => ReaderSteps.AppOfConfig(database, name) is not null);
+        var configs = new List<ResourceObject>();
+        foreach (var name in names.Distinct())
+        {
+            var config = await client.FindAsync(new ResourceKey(Secret.Resource, database.Namespace, name), stop);
+            if (config is not null) configs.Add(config);
+        }
+
+        return configs;
     }
 
     private async Task<ResourceObject?> FindIfPermittedAsync(ResourceKey key, CancellationToken stop)

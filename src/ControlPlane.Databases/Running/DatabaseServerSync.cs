@@ -115,7 +115,8 @@ internal sealed class DatabaseServerSync(
 
     private static TimeSpan RestOf(DatabaseServerStatus status, DatabaseWorld world)
     {
-        var idle = ReaderSteps.StalePodsOf(world).Count > 0 ? ReaderInterval : IdleInterval;
+        var staleCount = ReaderSteps.StalePodsOf(world).Count + ReaderSteps.StaleAppsOf(world).Count;
+        var idle = staleCount > 0 ? ReaderInterval : IdleInterval;
         DateTimeOffset?[] times = [status.RetryTime, status.RepairTime, world.Now + idle];
         return times.Where(time => time > world.Now).Min()!.Value - world.Now;
     }

@@ -3,6 +3,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
@@ -267,6 +268,31 @@ public sealed class DatabaseChangeTests
 
         long? GenerationOf(ResourceObject item) =>
             rig.Api.Find(item.Key)!.ToDocument().Number("metadata", "generation");
+    }
+
+    [Fact]
+    public async Task After_a_rotation_the_status_names_an_app_that_has_a_copy_of_the_URL()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        var url = rig.Postgres.Find(Secret.Resource, $"{Name}-url").Text("data", "url");
+        rig.Api.Create(Secret.Resource, TestPipeline.Parse($"metadata: {{name: shop.config-1}}, data: {{A: '{url}'}}"));
+        var pod = rig.Api.Create(Pod.Resource, TestPipeline.Parse(
+            $"metadata: {{name: web, labels: {{reader: a, {AppLabels.App}: shop}}}}, "
+            + $"spec: {{{ReaderPod.Replace($"{Name}-url", "shop.config-1")}}}"));
+        await rig.RequestAsync("replicas: 1", "Rotate");
+        Assert.Equal("deploy the apps that have the replaced password: shop", rig.Status.Message);
+        rig.Api.Delete(pod.Key);
+        await rig.SettleAsync();
+        Assert.Null(rig.Status.Message);
+    }
+
+    [Fact]
+    public async Task A_request_takes_a_time_of_RFC_3339()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        await rig.RequestAsync("replicas: 1", "Restore, backup: 'shop.postgres-17.at-2030-01-31T15:05:00.25+01:00'");
+        var restore = Assert.Single(rig.Api.All<VolumeRestore>());
+        Assert.Equal("shop.postgres-17.at-20300131-140500-250000", restore.Spec.Backup);
     }
 
     private static ResourceObject CreateDeployment(DatabaseRig rig, string name, string pod) =>

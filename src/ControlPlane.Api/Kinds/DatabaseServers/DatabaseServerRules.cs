@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schedules;
@@ -72,7 +73,7 @@ internal sealed class DatabaseServerRules() : KindRules(hasStatus: true, hasGene
 
         if (spec.Child("request") is { } request) CheckRequest(request);
         if (spec.Child("source") is not { } source) return;
-        source.RequireSyntax("backup", ObjectNames.Dns1123SubdomainProblem);
+        source.RequireSyntax("backup", BackupProblem);
         source.Syntax("backupNamespace", ObjectNames.Dns1123LabelProblem);
     }
 
@@ -116,7 +117,7 @@ internal sealed class DatabaseServerRules() : KindRules(hasStatus: true, hasGene
             DatabaseAction.Restart, DatabaseAction.Restore, DatabaseAction.Rotate, DatabaseAction.UndoUpgrade,
             DatabaseAction.Upgrade);
         var action = request.Text("action");
-        if (action == DatabaseAction.Restore) request.RequireSyntax("backup", ObjectNames.Dns1123SubdomainProblem);
+        if (action == DatabaseAction.Restore) request.RequireSyntax("backup", BackupProblem);
         if (action == DatabaseAction.Rebuild) request.RequireOneOf("member", "a", "b", "c");
         request.Syntax("backupNamespace", ObjectNames.Dns1123LabelProblem);
         request.Syntax("image", ImageProblem);
@@ -141,6 +142,10 @@ internal sealed class DatabaseServerRules() : KindRules(hasStatus: true, hasGene
             request.Forbidden(field, $"only the action {owner} has this field; remove it");
         }
     }
+
+    private static string? BackupProblem(string name) =>
+        ObjectNames.Dns1123SubdomainProblem(RecoveryTarget.OfBackupName(name)?.BackupName ?? name) is null ? null
+            : "must be a VolumeBackup, or a claim with a time, such as orders.postgres-17.at-2030-01-31T14:05:00Z";
 
     private static string? ImageProblem(string image) =>
         image.Length is > 0 and <= ImageLengthMax && !image.Any(char.IsWhiteSpace)

@@ -1,4 +1,5 @@
 using System.Globalization;
+using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Kinds.VolumeCopies;
 
@@ -26,7 +27,11 @@ internal sealed record RecoveryTarget(string Claim, DateTimeOffset? Time, string
     {
         var index = name?.LastIndexOf(Infix, StringComparison.Ordinal) ?? -1;
         if (index < 1) return null;
-        var parts = name![(index + Infix.Length)..].Split('.', 2);
+        var moment = name![(index + Infix.Length)..];
+
+        // A DatabaseServer may also have a time of RFC 3339, which is no valid name.
+        if (Timestamps.TryParse(moment, out var written)) return new(name[..index], written);
+        var parts = moment.Split('.', 2);
         var target = new RecoveryTarget(name[..index], null, parts.ElementAtOrDefault(1));
         if (parts[0] == Latest) return target;
         return DateTimeOffset.TryParseExact(
