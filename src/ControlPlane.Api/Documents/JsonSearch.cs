@@ -116,7 +116,7 @@ public static class JsonSearch
     }
 
     // Returns the leading property name, including its quotes.
-    private static ReadOnlySpan<byte> NameAt(ReadOnlySpan<byte> json, out bool isEscaped)
+    internal static ReadOnlySpan<byte> NameAt(ReadOnlySpan<byte> json, out bool isEscaped)
     {
         var end = 1 + json[1..].IndexOfAny((byte)'"', (byte)'\\');
         isEscaped = json[end] == '\\';
@@ -141,12 +141,12 @@ public static class JsonSearch
     }
 
     // Returns the length of the leading value.
-    private static int LengthOf(ReadOnlySpan<byte> json) => json switch
+    internal static int LengthOf(ReadOnlySpan<byte> json) => json switch
     {
         [] => 0,
         [(byte)'"', ..] => LengthOfString(json),
         [(byte)'{' or (byte)'[', ..] => LengthOfNested(json),
-        _ => json.IndexOfAny(",} \t\r\n"u8),
+        _ => json.IndexOfAny(",}] \t\r\n"u8),
     };
 
     private static int LengthOfString(ReadOnlySpan<byte> json)

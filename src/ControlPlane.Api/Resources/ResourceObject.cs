@@ -75,6 +75,10 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
     public ResourceObject WithTextsOf(ResourceObject earlier) => earlier.Uid != uid || earlier.Name != name ? this
         : new(resource, @namespace, earlier.Name, earlier.Uid, resourceVersion, json) { _lacksVersion = _lacksVersion };
 
+    /// <summary>Returns this object with an edited <see cref="Content"/>.</summary>
+    internal ResourceObject WithContent(ReadOnlyMemory<byte> content) => content.Equals(json) ? this
+        : new(resource, @namespace, name, uid, resourceVersion, content) { _lacksVersion = _lacksVersion };
+
     /// <summary>Writes <see cref="Json"/> without an intermediate copy.</summary>
     public void WriteJson(IBufferWriter<byte> output)
     {

@@ -14,12 +14,14 @@ internal sealed class EncodingCache(ResourceObject source)
     private Encoded? _metadata;
     private Encoded? _row;
     private StrongBox<ReadOnlyMemory<byte>>? _json;
+    private StrongBox<ReadOnlyMemory<byte>>? _sent;
     private Frame? _frames;
 
-    public ResourceObject Source => source;
-
-    /// <summary>The whole object as JSON.</summary>
+    /// <summary>The whole object as JSON, as it is stored.</summary>
     public ReadOnlyMemory<byte> Json => (_json ??= new(source.Json)).Value;
+
+    /// <summary>The object with its <see cref="NullFields"/>. It shares the store's bytes if it lacks none.</summary>
+    public ResourceObject WithNulls => field ??= ObjectEncoder.WithNulls(source);
 
     /// <summary>Returns the object encoded for a watch event. For a Table, returns only the row.</summary>
     /// <param name="now">Used for ages. A shared event shows the age at the time it was first encoded.</param>
@@ -37,7 +39,7 @@ internal sealed class EncodingCache(ResourceObject source)
 
         return form.Media == MediaKind.Protobuf
             ? _protobuf ??= ProtobufTranscoder.TryEncode(source.ToDocument()) ?? []
-            : Json;
+            : (_sent ??= new(WithNulls.Json)).Value;
     }
 
     /// <summary>Returns the watch event that <see cref="AddFrame"/> has cached, or null.</summary>

@@ -3,10 +3,11 @@ using System.Text.Json;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Tables;
+using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Formats;
 
-/// <summary>Encodes an object as PartialObjectMetadata or as a Table row.</summary>
+/// <summary>Encodes an object with its nulls, as PartialObjectMetadata or as a Table row.</summary>
 internal static class ObjectEncoder
 {
     private static readonly JsonWriterOptions Options = new()
@@ -14,6 +15,10 @@ internal static class ObjectEncoder
         SkipValidation = true,
         Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
     };
+
+    /// <summary>Adds an object's <see cref="NullFields"/>.</summary>
+    public static ResourceObject WithNulls(ResourceObject source) =>
+        source.WithContent(NullFields.Of(source.Resource.Kind).AddTo(source.Content));
 
     /// <summary>Encodes <c>PartialObjectMetadata</c>, copying the metadata bytes without parsing them.</summary>
     public static byte[] PartialMetadata(ResourceObject source, string metaVersion)
@@ -62,7 +67,7 @@ internal static class ObjectEncoder
                 output.Write("null"u8);
                 break;
             case RowObject.Object:
-                output.Write(source.Json.Span);
+                WithNulls(source).WriteJson(output);
                 break;
             default:
                 WritePartialMetadata(output, source, form.MetaVersion);

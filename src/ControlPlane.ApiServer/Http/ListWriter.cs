@@ -27,6 +27,8 @@ internal sealed class ListWriter(
     };
 
     private readonly byte[] _stored = StoredForm.HeadOf(resource.Kind.ApiVersion, resource.Kind.Kind);
+    private readonly NullFields _nulls = NullFields.Of(resource.Kind);
+    private readonly ArrayBufferWriter<byte> _item = new();
 
     public Task WriteAsync(PipeWriter output, CancellationToken cancellationToken) => form switch
     {
@@ -43,7 +45,7 @@ internal sealed class ListWriter(
         {
             if (i > 0) output.Write(","u8);
             var rest = WriteItem(output, page.Records[i]);
-            // Write the rest of a large object directly from the store's buffer, without copying it.
+            // The connection's buffer must not hold a copy of a whole large object.
             if (rest.Length > ChunkedWriter.SizeBytes) await output.WriteChunkedAsync(rest, cancellationToken);
             else output.Write(rest.Span);
             await output.SendWhenFullAsync(cancellationToken);
@@ -193,7 +195,7 @@ internal sealed class ListWriter(
             default:
                 // Items omit kind and apiVersion, unless they are custom objects.
                 output.Write(resource.Custom is null ? "{\"metadata\":{"u8 : _stored);
-                var members = record.Value[_stored.Length..];
+                var members = _nulls.AddTo(record.Value, _item)[_stored.Length..];
                 var separator = members.Span[0] == (byte)'}' ? "" : ",";
                 Write(output, $"\"resourceVersion\":\"{record.Modified}\"{separator}");
                 return members;

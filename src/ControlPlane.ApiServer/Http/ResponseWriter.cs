@@ -6,6 +6,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
@@ -55,7 +56,7 @@ internal sealed class ResponseWriter(IYamlCodec? yaml, TimeProvider time)
     {
         if (form.Shape is not (ResponseShape.Table or ResponseShape.PartialObjectMetadata))
         {
-            return SendAsync(http, code, response.Json, form);
+            return SendAsync(http, code, response.Json, form, NullFields.Of(response.Resource.Kind));
         }
 
         var output = new ArrayBufferWriter<byte>(response.Content.Length + 256);
@@ -112,8 +113,11 @@ internal sealed class ResponseWriter(IYamlCodec? yaml, TimeProvider time)
         await output.CompleteAsync();
     }
 
-    public Task WriteAsync(HttpContext http, int code, JsonObject document, ResponseFormat form) =>
-        SendAsync(http, code, ToJson(document, false), form with { Shape = ResponseShape.Object });
+    public Task WriteAsync(HttpContext http, int code, JsonObject document, ResponseFormat form)
+    {
+        var nulls = NullFields.Of(GroupVersionKind.From(document.Text("apiVersion"), document.Text("kind")));
+        return SendAsync(http, code, ToJson(document, false), form with { Shape = ResponseShape.Object }, nulls);
+    }
 
     /// <summary>Writes a Success status, for a request that has no object to return.</summary>
     public Task WriteSuccessAsync(HttpContext http, ResponseFormat form)
@@ -146,9 +150,11 @@ internal sealed class ResponseWriter(IYamlCodec? yaml, TimeProvider time)
             form with { IsPretty = Negotiation.IsPretty(http.Request) });
     }
 
-    private async Task SendAsync(HttpContext http, int code, ReadOnlyMemory<byte> json, ResponseFormat form)
+    private async Task SendAsync(
+        HttpContext http, int code, ReadOnlyMemory<byte> json, ResponseFormat form, NullFields? nulls = null)
     {
         http.Features.Get<AuditRecord>()?.SetResponse(json.Span);
+        if (nulls is not null && form.Media != MediaKind.Protobuf) json = nulls.AddTo(json);
         var body = json;
         if (form.Media == MediaKind.Yaml) body = yaml!.Encode(JsonNode.Parse(json.Span)!);
         else if (form.Media == MediaKind.Protobuf

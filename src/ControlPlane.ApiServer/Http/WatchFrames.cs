@@ -64,10 +64,10 @@ internal sealed class WatchFrames(ResourceDescriptor resource, ResponseFormat fo
     public async ValueTask WriteAsync(
         PipeWriter output, WatchEventType type, EncodingCache forms, long revision, CancellationToken cancellationToken)
     {
-        if (_isPlainJson && forms.Source.Content.Length <= ChunkedWriter.SizeBytes)
+        if (_isPlainJson && forms.WithNulls.Content.Length <= ChunkedWriter.SizeBytes)
         {
             BeginJson(output, type);
-            forms.Source.WriteJson(output);
+            forms.WithNulls.WriteJson(output);
         }
         else
         {

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Resources;
 
@@ -29,8 +30,17 @@ internal static class EventConversion
         later, Event.Resource.Kind, name => Names.FirstOrDefault(pair => pair.Later == name).Stored);
 
     /// <summary>Converts a stored Event to <c>events.k8s.io/v1</c>.</summary>
-    public static JsonObject FromStored(JsonObject stored) => Convert(
-        stored, LaterKind, name => Names.FirstOrDefault(pair => pair.Stored == name).Later);
+    public static JsonObject FromStored(JsonObject stored)
+    {
+        var later = Convert(stored, LaterKind, name => Names.FirstOrDefault(pair => pair.Stored == name).Later);
+        // Only v1 sends these when they are empty.
+        foreach (var name in (ReadOnlySpan<string>)["reportingController", "reportingInstance"])
+        {
+            if (later.Text(name).Length == 0) later.Remove(name);
+        }
+
+        return later;
+    }
 
     private static JsonObject Convert(JsonObject document, GroupVersionKind target, Func<string, string?> nameOf)
     {

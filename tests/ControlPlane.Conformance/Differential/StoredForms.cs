@@ -20,14 +20,15 @@ internal static partial class StoredForms
                 + $" {actual.GetValueOrDefault(path, "absent")} here";
     }
 
-    // Clients treat null, an empty list and an absent field the same.
+    // Clients without types tell null and an empty list from an absent field.
     private static IEnumerable<KeyValuePair<string, string>> Leaves(JsonNode? node, string path) => node switch
     {
-        null => [],
+        null => [new(path, "null")],
         _ when Generated().IsMatch(path) => [new(path, "generated")],
         JsonObject members => members.SelectMany(one => Leaves(one.Value, $"{path}.{one.Key}"))
             .DefaultIfEmpty(new(path, "{}")),
-        JsonArray items => items.SelectMany((item, index) => Leaves(item, $"{path}.{index}")),
+        JsonArray items => items.SelectMany((item, index) => Leaves(item, $"{path}.{index}"))
+            .DefaultIfEmpty(new(path, "[]")),
         _ => [new(path, TokenVolumeSuffix().Replace(node.ToJsonString(), "generated"))],
     };
 
