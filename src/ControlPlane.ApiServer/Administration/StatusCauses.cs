@@ -7,6 +7,8 @@ public static class StatusCauses
 {
     public const string ContainerWaiting = "ContainerWaiting", NoEndpoints = "NoEndpoints";
 
+    internal const string NotScheduled = "NotScheduled";
+
     public static ApiException WithCause(this ApiException error, string cause) => new(error.Status with
     {
         Details = new(null, null, null, null, [new(cause, "", error.Message)], error.Status.Details?.RetryAfterSeconds),

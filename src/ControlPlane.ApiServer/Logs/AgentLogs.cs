@@ -6,6 +6,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Reads;
@@ -35,7 +36,12 @@ internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) :
         var chosen = LogContainer.Choose(pod, key.Name, container);
         var request = createRequest(pod, chosen);
         var node = pod.Object("spec").Text("nodeName");
-        if (node.Length == 0) throw ApiErrors.BadRequest($"pod {key.Name} does not have a host assigned");
+        if (node.Length == 0)
+        {
+            throw ApiErrors.BadRequest($"pod {key.Name} does not have a host assigned")
+                .WithCause(StatusCauses.NotScheduled);
+        }
+
         LogContainer.RequireLog(pod, key.Name, chosen, request.Previous);
         if (await agents.FindAsync(node, AgentTimeout, cancellationToken) is not { } agent)
         {

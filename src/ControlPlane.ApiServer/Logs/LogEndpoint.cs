@@ -5,6 +5,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Http;
 using Microsoft.AspNetCore.Http;
 
@@ -18,6 +19,19 @@ internal sealed class LogEndpoint(AgentLogs logs, TimeProvider time)
     private static readonly TimeSpan FirstChunkTimeout = TimeSpan.FromMilliseconds(250);
 
     public async Task ServeAsync(HttpContext http, ResourceKey key)
+    {
+        try
+        {
+            await SendLogAsync(http, key);
+        }
+        catch (ApiException error) when (error.HasCause(StatusCauses.NotScheduled))
+        {
+            // As in Kubernetes, a pod without a node has no log yet, which is not an error.
+            http.Response.StatusCode = StatusCodes.Status204NoContent;
+        }
+    }
+
+    private async Task SendLogAsync(HttpContext http, ResourceKey key)
     {
         var cancellationToken = http.RequestAborted;
         var request = http.Request;

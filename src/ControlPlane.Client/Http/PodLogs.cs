@@ -1,3 +1,6 @@
+using System.Net;
+using ControlPlane.Api.Errors;
+
 namespace ControlPlane.Client.Http;
 
 /// <summary>A source of container logs: a server over HTTP, or an in-process or test implementation.</summary>
@@ -43,7 +46,14 @@ public sealed class PodLogs(ApiConnection connection) : ILogSource
         // The response is not disposed here. Disposing the stream ends the request.
         var response = await connection.SendAsync(
             HttpMethod.Get, path, accept: "*/*", cancellationToken: cancellationToken);
-        return await response.Content.ReadAsStreamAsync(cancellationToken);
+        if (response.StatusCode != HttpStatusCode.NoContent)
+        {
+            return await response.Content.ReadAsStreamAsync(cancellationToken);
+        }
+
+        // A caller must not take this for a pod that has printed nothing.
+        response.Dispose();
+        throw ApiErrors.BadRequest($"pod {pod} does not have a host assigned");
     }
 
     private static string? SecondsOf(TimeSpan? since) =>

@@ -107,7 +107,9 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
             """{"metadata":{"name":"p"},"spec":{"containers":[{"name":"a","image":"i"},{"name":"b","image":"i"}]}}""");
         await RejectedAsync("", "a container name must be specified for pod p, choose one of: [a b]");
         await RejectedAsync("?container=c", "container c is not valid for pod p");
-        await RejectedAsync("?container=a", "pod p does not have a host assigned");
+        using var unscheduled = await server.Admin.GetAsync(
+            $"/api/v1/namespaces/{@namespace}/pods/p/log?container=a", TestContext.Current.CancellationToken);
+        Assert.Equal(204, (int)unscheduled.StatusCode);
         await server.SendAsync("POST", $"/api/v1/namespaces/{@namespace}/pods/p/binding",
             """{"metadata":{"name":"p"},"target":{"kind":"Node","name":"n1"}}""");
         await RejectedAsync("?container=a", "container \"a\" in pod \"p\" is waiting to start: ContainerCreating",
