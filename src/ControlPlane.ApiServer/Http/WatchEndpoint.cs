@@ -53,6 +53,8 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
             selection, snapshot?.Revision ?? revision
                 ?? (await pipeline.Context.Store.ReadAsync(ending.Token)).Revision.Value, ending.Token,
             isConverted: true);
+        // An agent would kill a marked pod without a grace period, and then ask to delete it.
+        if (NodeScope.Of(http.Caller()) is null) cursor.RemovalClock = pipeline.Context.Time;
         if (cursor.NeedsHistory && http.Caller().IsIn(Caller.Nodes))
         {
             cursor.SkipTo(await _lastChanges.SkipAsync(selection, cursor.Revision, ending.Token));

@@ -1,4 +1,5 @@
 using System.Text;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
@@ -42,6 +43,9 @@ internal sealed class WatchCursor : IDisposable
     }
 
     public Selection Selection { get; }
+
+    /// <summary>If set, a pod that is removed at once is read as a <see cref="MarkedRemoval"/>.</summary>
+    public TimeProvider? RemovalClock { get; set; }
 
     /// <summary>The revision to resume after. All changes up to it have been read.</summary>
     public long Revision => _after;
@@ -244,12 +248,15 @@ internal sealed class WatchCursor : IDisposable
 
     private void Select(ObjectChange change, List<SelectedChange> changes)
     {
-        if (Selection.TypeOf(change, out var usesPrevious) is { } type)
+        if (Selection.TypeOf(change, out var usesPrevious) is not { } type) return;
+        if (Selection.IsRedacted) change = change.Redacted;
+        if (change.IsDeletion && RemovalClock is { } clock && change.AsMarkedRemoval(clock.GetUtcNow()) is { } marked)
         {
-            if (Selection.IsRedacted) change = change.Redacted;
-            changes.Add(new SelectedChange(
-                type, change, usesPrevious, VersionConversion.NeedsConversion(Selection.Resource)
-                    ? Selection.Resource : null));
+            changes.Add(new SelectedChange(WatchEventType.Modified, marked.Marking, UsesPrevious: false));
+            change = marked.Removal;
         }
+
+        var other = VersionConversion.NeedsConversion(Selection.Resource) ? Selection.Resource : null;
+        changes.Add(new SelectedChange(type, change, usesPrevious, other));
     }
 }
