@@ -5,6 +5,8 @@ using System.Net.WebSockets;
 using System.Text;
 using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Platform;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
@@ -31,6 +33,9 @@ internal enum MessageFraming
 /// </summary>
 internal static class WebSocketBody
 {
+    private const int ProbeSeconds = 15;
+
+    private static readonly TimeSpan PongInterval = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Accepts the socket, sends what <paramref name="write"/> writes, and closes with code 1000.</summary>
@@ -62,18 +67,34 @@ internal static class WebSocketBody
         }
     }
 
-    /// <summary>Accepts a socket without a pong timeout, because the client may stop reading for a long time.</summary>
+    /// <summary>Accepts a client's socket. As in Kubernetes, only TCP keeps it alive.</summary>
+    /// <remarks>
+    /// Some libraries fail on a pong that they did not ask for. A ping could deadlock a session, because a client that
+    /// is blocked in sending input stops reading output until it can send the pong.
+    /// </remarks>
     /// <param name="protocol">The subprotocol; null or empty for none.</param>
     public static Task<WebSocket> AcceptAsync(HttpContext http, string? protocol)
     {
         // .NET rejects a subprotocol that contains a slash, so set the header directly.
         if (!string.IsNullOrEmpty(protocol)) http.Response.Headers.SecWebSocketProtocol = protocol;
-        return http.WebSockets.AcceptWebSocketAsync(new WebSocketAcceptContext
+        if (http.Features.Get<IConnectionSocketFeature>() is { } connection)
         {
-            KeepAliveInterval = TimeSpan.FromSeconds(15),
+            TcpKeepAlive.Enable(connection.Socket, ProbeSeconds, ProbeSeconds);
+        }
+
+        return AcceptAsync(http, TimeSpan.Zero);
+    }
+
+    /// <summary>Accepts the socket of an agent or another server, and sends it unsolicited pongs.</summary>
+    public static Task<WebSocket> AcceptPeerAsync(HttpContext http) => AcceptAsync(http, PongInterval);
+
+    // There is no timeout, because the other side may stop reading for a long time.
+    private static Task<WebSocket> AcceptAsync(HttpContext http, TimeSpan pongInterval) =>
+        http.WebSockets.AcceptWebSocketAsync(new WebSocketAcceptContext
+        {
+            KeepAliveInterval = pongInterval,
             KeepAliveTimeout = Timeout.InfiniteTimeSpan,
         });
-    }
 
     /// <summary>The subprotocols that the client offers, without the one that carries a bearer token.</summary>
     public static List<string> OfferedProtocols(HttpContext http) =>

@@ -86,7 +86,7 @@ internal sealed class AgentSessions(
                 + $" {scope}");
         }
 
-        var session = new AgentSession(await WebSocketBody.AcceptAsync(http, null));
+        var session = new AgentSession(await WebSocketBody.AcceptPeerAsync(http));
         expected.Session.SetResult(session);
         await session.WhenDisposed;
     }

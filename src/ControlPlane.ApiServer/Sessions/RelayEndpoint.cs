@@ -68,7 +68,7 @@ internal sealed class RelayEndpoint(
     // The peer sends one request, and gets binary chunks and then a StreamEnd.
     private static async Task ForwardAsync(HttpContext http, AgentConnection agent, CancellationTokenSource ending)
     {
-        using var socket = await WebSocketBody.AcceptAsync(http, null);
+        using var socket = await WebSocketBody.AcceptPeerAsync(http);
         var peer = new MessageSocket(socket, BufferSizeBytes);
         var token = ending.Token;
         if (await peer.ReceiveAsync(token) is not var (_, bytes)) return;
@@ -100,7 +100,7 @@ internal sealed class RelayEndpoint(
     private async Task SpliceAsync(HttpContext http, AgentConnection agent, string node, CancellationTokenSource ending)
     {
         await using var session = await sessions.DialAsync(agent, node, ending.Token);
-        using var peer = await WebSocketBody.AcceptAsync(http, null);
+        using var peer = await WebSocketBody.AcceptPeerAsync(http);
         await JoinAsync(FromPeerAsync(), CopyAsync(session.Socket, peer, ending.Token), ending);
 
         async Task FromPeerAsync()
