@@ -1,4 +1,3 @@
-using System.Globalization;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Events;
 
@@ -11,18 +10,19 @@ namespace ControlPlane.Client.Events;
 /// </summary>
 /// <remarks>Not thread-safe. Only the recorder's loop uses it.</remarks>
 /// <param name="host">The source host of the events, or null.</param>
-/// <param name="run">Included in each name's hash, so that different runs produce different objects.</param>
-internal sealed class EventCorrelator(string? host = null, string run = "")
+internal sealed class EventCorrelator(string? host = null)
 {
     private const int DistinctMax = 10;
     private const int BurstMax = 25;
     private const int SeriesMax = 4096;
+    private const int HashBitCount = 16;
     private static readonly TimeSpan Window = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan RefillTime = TimeSpan.FromMinutes(5);
 
     private readonly Dictionary<string, Series> _series = [];
     private readonly Dictionary<string, SimilarEvents> _similar = [];
     private readonly Dictionary<string, TokenBucket> _buckets = [];
+    private ulong _lastStamp;
 
     /// <summary>
     /// Adds an occurrence to its series and returns the series, or null if the occurrence is rate-limited.
@@ -33,14 +33,23 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
         var budget = occurrence.Type == "Warning" ? occurrence.Reason : "";
         if (!IsAllowed($"{component}|{occurrence.Uid}|{occurrence.About}|{budget}", now)) return null;
 
-        var aggregateKey = $"{component}|{run}{occurrence.Uid}|{occurrence.About}|{occurrence.FieldPath}"
+        var aggregateKey = $"{component}|{occurrence.Uid}|{occurrence.About}|{occurrence.FieldPath}"
             + $"{occurrence.Type}|{occurrence.Reason}";
         var isCombined = IsCombined(aggregateKey, occurrence.Message, now);
         var key = isCombined ? aggregateKey : $"{aggregateKey}|{occurrence.Message}";
         var message = isCombined ? $"(combined from similar events): {occurrence.Message}" : occurrence.Message;
         if (_series.TryGetValue(key, out var series)) series.Repeat(message, now);
-        else _series[key] = series = new(component, host, occurrence, StableHash.Of(key), message, now);
+        else _series[key] = series = new(component, host, occurrence, NextSuffix(key, now), message, now);
         return series;
+    }
+
+    // As in Kubernetes, the Unix time in nanoseconds, so that an object's events are listed in order. The lowest bits
+    // are a hash, which separates the events of different recorders.
+    private ulong NextSuffix(string key, DateTimeOffset now)
+    {
+        var nanoseconds = (ulong)Math.Max(0, (now - DateTimeOffset.UnixEpoch).Ticks) * TimeSpan.NanosecondsPerTick;
+        _lastStamp = Math.Max(_lastStamp + 1, nanoseconds >> HashBitCount);
+        return (_lastStamp << HashBitCount) | (ushort)StableHash.Of(key);
     }
 
     private bool IsAllowed(string key, DateTimeOffset now)
@@ -60,10 +69,15 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
         return !similar.Messages.Contains(message);
     }
 
-    // Clearing is safe: a repeat is treated as new, but its deterministic name still finds the stored Event.
+    // A repeat of a forgotten series becomes a new Event, so the recent series are kept.
     private void ClearWhenFull()
     {
-        if (_series.Count > SeriesMax) _series.Clear();
+        if (_series.Count > SeriesMax)
+        {
+            var oldest = _series.OrderBy(entry => entry.Value.Last).Take(SeriesMax / 2).ToList();
+            foreach (var (key, _) in oldest) _series.Remove(key);
+        }
+
         if (_similar.Count > SeriesMax) _similar.Clear();
         if (_buckets.Count > SeriesMax) _buckets.Clear();
     }
@@ -78,8 +92,8 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
     }
 
     /// <summary>The state of one Event object: its message, count, and first and last time.</summary>
-    internal sealed class Series(string component, string? host, PlanStep.Event occurrence, ulong hash, string message,
-        DateTimeOffset first)
+    internal sealed class Series(string component, string? host, PlanStep.Event occurrence, ulong suffix,
+        string message, DateTimeOffset first)
     {
         public string Component => component;
 
@@ -88,8 +102,7 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
         /// <summary>Events about cluster-scoped objects are stored in <c>default</c>.</summary>
         public string Namespace => occurrence.About.Namespace ?? "default";
 
-        /// <summary>The object's name plus a hash of the event, which is stable across leader changes.</summary>
-        public string Name { get; } = $"{occurrence.About.Name}.{hash.ToString("x16", CultureInfo.InvariantCulture)}";
+        public string Name { get; } = $"{occurrence.About.Name}.{suffix:x16}";
 
         public int Count { get; private set; } = 1;
 
@@ -106,13 +119,6 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
             Count++;
             Message = message;
             Last = now;
-        }
-
-        /// <summary>Adds the count that a previous leader recorded.</summary>
-        public void ContinueFrom(Event before)
-        {
-            Count += before.Count ?? 1;
-            First = before.FirstTimestamp ?? First;
         }
 
         public void Reset()

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json.Nodes;
 using System.Threading.Channels;
 using ControlPlane.Api.Clients;
@@ -17,10 +16,7 @@ namespace ControlPlane.Client.Events;
 /// never blocks or throws.
 /// </summary>
 /// <param name="logger">Receives write failures.</param>
-/// <param name="host">
-/// The node that the events come from, or null for a server. Agents may not read events, so they start new series after
-/// each restart, whereas a new leader continues its predecessor's counts.
-/// </param>
+/// <param name="host">The node that the events come from, or null for a server.</param>
 public sealed partial class EventRecorder(
     IResourceClient client, TimeProvider time, ILogger logger, string? host = null)
 {
@@ -37,8 +33,7 @@ public sealed partial class EventRecorder(
         Channel.CreateBounded<(string, PlanStep.Event, DateTimeOffset)>(
             new BoundedChannelOptions(PendingMax) { SingleReader = true });
 
-    private readonly EventCorrelator _correlator = new(host,
-        host is null ? "" : time.GetUtcNow().UtcTicks.ToString(CultureInfo.InvariantCulture));
+    private readonly EventCorrelator _correlator = new(host);
     private long _droppedCount;
 
     /// <summary>Queues an event to be written.</summary>
@@ -118,9 +113,7 @@ public sealed partial class EventRecorder(
         }
         catch (ApiException rejection) when (rejection.IsAlreadyExists)
         {
-            // A previous leader created this event, so continue its count.
-            var before = await client.GetAsync(new(Event.Resource, series.Namespace, series.Name), cancellationToken);
-            series.ContinueFrom(before.As<Event>());
+            // An earlier create succeeded, but its response was lost.
             await RepeatAsync(series, cancellationToken);
         }
 

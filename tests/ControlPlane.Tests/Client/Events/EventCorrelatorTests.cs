@@ -50,10 +50,27 @@ public sealed class EventCorrelatorTests
     }
 
     [Fact]
-    public void A_new_leader_finds_the_old_leaders_event_by_its_name() =>
-        Assert.Equal(
-            Correlate("m", 0)!.Name,
-            new EventCorrelator().Correlate("job-controller", Occurrence("m", "uid-1"), Start)!.Name);
+    public void Names_sort_in_the_order_of_the_events_also_among_those_of_other_recorders()
+    {
+        var names = Enumerable.Range(0, 8).Select(index => Correlate($"at once {index}", 0)!.Name).ToList();
+        var later = Start.AddMilliseconds(1);
+        names.Add(new EventCorrelator("node").Correlate("agent", Occurrence("m", "uid-1"), later)!.Name);
+        // The name that client-go gives an event two milliseconds after the start.
+        names.Add($"j.{Start.AddMilliseconds(2).ToUnixTimeMilliseconds() * 1_000_000:x}");
+        names.Add(Correlate("last", 1)!.Name);
+        Assert.Equal(names, names.Distinct().Order(StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public void A_series_that_keeps_repeating_outlives_many_others()
+    {
+        var first = Correlate("again", 0);
+        for (var index = 1; index <= 10_000; index++)
+        {
+            Correlate("once", index, uid: $"other-{index}");
+            if (index % 1000 == 0) Assert.Same(first, Correlate("again", index));
+        }
+    }
 
     private EventCorrelator.Series? Correlate(string message, int second, string uid = "uid-1") =>
         _correlator.Correlate("job-controller", Occurrence(message, uid), Start.AddSeconds(second));
