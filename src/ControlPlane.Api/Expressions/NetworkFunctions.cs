@@ -54,7 +54,7 @@ internal static class NetworkFunctions
         : new CelError($"IP Address '{Excerpt.Of(text, 60)}' parse error during conversion from string");
 
     private static object ReadRange(string text) => NetworkRange.TryParse(text, out var range)
-        && !IsMapped(range.Address)
+        && !IsMapped(range.Address) && text.Split('/')[1] is not ['0', _, ..]
         ? range
         : new CelError($"network address parse error during conversion from string: '{Excerpt.Of(text, 60)}'");
 

@@ -37,5 +37,7 @@ internal static class QuantityFunctions
         _ => 1L,
     };
 
-    private static bool IsInteger(Quantity quantity) => quantity == Quantity.FromValue(quantity.Value);
+    // A larger quantity is capped at this value.
+    private static bool IsInteger(Quantity quantity) =>
+        quantity == Quantity.FromValue(quantity.Value) && Math.Abs(quantity.Value) < long.MaxValue;
 }

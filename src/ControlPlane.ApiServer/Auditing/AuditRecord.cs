@@ -98,8 +98,11 @@ public sealed class AuditRecord
             var status = _event.ObjectOrNew("responseStatus");
             status["status"] = "Failure";
             status["reason"] = error.Reason;
-            // A validation error quotes the invalid value.
-            if (!AuditPolicy.IsSensitive(_access)) status["message"] = error.Message;
+            // A validation error quotes the invalid value, also in its causes.
+            var isSensitive = AuditPolicy.IsSensitive(_access);
+            if (!isSensitive) status["message"] = error.Message;
+            var details = isSensitive && error.Details is { } whole ? whole with { Causes = [] } : error.Details;
+            if (details is not null) status["details"] = details.ToDocument();
         }
 
         Write(AuditStage.ResponseComplete, error?.Code ?? code);

@@ -194,6 +194,11 @@ internal sealed class ReviewedRequest(AdmissionRequest request, PipelineContext 
         var options = new JsonObject { ["kind"] = $"{operation}Options", ["apiVersion"] = "meta.k8s.io/v1" };
         if (request.DryRun) options["dryRun"] = new JsonArray("All");
         if (request is Draft { Request.FieldManager: { Length: > 0 } manager }) options["fieldManager"] = manager;
+        if (request is Draft { Request: { NamesValidation: true } write })
+        {
+            options["fieldValidation"] = $"{write.Validation}";
+        }
+
         if (request is not DeleteDraft { Options: var delete }) return options;
         if (delete.GracePeriodSeconds is { } seconds) options["gracePeriodSeconds"] = seconds;
         if (delete.Propagation is { } propagation) options["propagationPolicy"] = $"{propagation}";

@@ -190,6 +190,7 @@ internal static class RequestQuery
         return new WriteRequest(caller, validation.Value, dryRun, [], manager.Length == 0 ? null : manager)
         {
             DuplicateKeys = duplicateKeys,
+            NamesValidation = text.Length > 0,
             OwnerVersion = request.Number("ownerVersion"),
             UserAgent = request.Headers.UserAgent.ToString(),
         };

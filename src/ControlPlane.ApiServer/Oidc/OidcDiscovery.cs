@@ -57,7 +57,7 @@ internal sealed class OidcDiscovery(string issuer, HttpClient http, TimeProvider
         try
         {
             var document = JsonNode.Parse(
-                await http.GetStringAsync($"{issuer.TrimEnd('/')}/.well-known/openid-configuration"));
+                await ProviderText.GetAsync(http, $"{issuer.TrimEnd('/')}/.well-known/openid-configuration"));
             if (document.Text("issuer") != issuer)
             {
                 throw new FormatException($"it reports the issuer \"{document.Text("issuer")}\"");
@@ -68,7 +68,7 @@ internal sealed class OidcDiscovery(string issuer, HttpClient http, TimeProvider
                 throw new FormatException("its jwks_uri is not an HTTPS URL");
             }
 
-            var keys = new JsonWebKeySet(await http.GetStringAsync(document.Text("jwks_uri")));
+            var keys = new JsonWebKeySet(await ProviderText.GetAsync(http, document.Text("jwks_uri")));
             _metadata = new(
                 document!.AsObject().ToDictionary(field => field.Key, field => field.Value.Text()),
                 keys.GetSigningKeys());

@@ -88,7 +88,8 @@ public sealed class OidcProvider : ITokenAuthenticator, IDisposable
         try
         {
             using var response = await _http.SendAsync(request, cancellationToken);
-            tokens = JsonNode.Parse(await response.Content.ReadAsStringAsync(cancellationToken));
+            var body = await response.Content.ReadAsByteArrayAsync(cancellationToken);
+            tokens = JsonNode.Parse(ProviderText.Decode(body));
         }
         catch (Exception failure) when (failure is HttpRequestException or JsonException or OperationCanceledException)
         {

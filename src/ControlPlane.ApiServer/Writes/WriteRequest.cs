@@ -21,6 +21,9 @@ public sealed record WriteRequest(
     /// <summary>The User-Agent, which names the field manager by default. Null for an in-process client.</summary>
     public string? UserAgent { get; init; }
 
+    /// <summary>Whether the client chose <see cref="Validation"/>, so that admission reviews show it.</summary>
+    internal bool NamesValidation { get; init; }
+
     internal TrackingMode Tracking { get; init; }
 
     /// <summary>Whether the client wrote to <c>/scale</c>, which is carried out as an update of the object.</summary>

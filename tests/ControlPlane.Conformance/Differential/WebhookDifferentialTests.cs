@@ -60,6 +60,12 @@ public sealed class WebhookDifferentialTests(SharedServers shared)
             backend.Reviews.Select(review => review.Request["object"]).Select(claim =>
                 $"{claim.Text("status", "phase")} {string.Join(',', claim.Texts("metadata", "finalizers"))}"));
 
+        backend.Reviews.Clear();
+        await servers.SendAsync(
+            HttpMethod.Post, $"{Space}/pods?dryRun=All&fieldValidation=Strict", Seeds.Parse(Pod(0)));
+        Assert.Equal(
+            ["Strict", "Strict"], backend.Reviews.Select(review => review.Request.Text("options", "fieldValidation")));
+
         // Each server's first call is rejected.
         var serve = backend.Routes["/lenient"];
         var callers = new ConcurrentDictionary<string, bool>();

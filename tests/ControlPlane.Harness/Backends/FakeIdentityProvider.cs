@@ -26,6 +26,8 @@ internal sealed class FakeIdentityProvider
         backend.Routes["/keys"] = http =>
         {
             KeyFetches++;
+            // Some providers send this misspelled charset.
+            http.Response.ContentType = "application/json; charset=UTF8";
             return http.Response.WriteAsync($$"""
                 {"keys": [{"kty": "RSA", "use": "sig", "kid": "{{KeyId ?? $"{PublishedKey}"}}", "e": "AQAB",
                   "n": "{{Base64Url.EncodeToString(Keys[PublishedKey].ExportParameters(false).Modulus)}}"}]}

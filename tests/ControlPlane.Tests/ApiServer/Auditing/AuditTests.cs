@@ -136,6 +136,14 @@ public sealed class AuditTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_status_of_a_failure_has_its_details()
+    {
+        await StartAsync("{level: Metadata}");
+        var entry = await SendAsync("GET", $"{Secrets}/absent");
+        Assert.Equal("""{"name":"absent","kind":"secrets"}""", entry["responseStatus"]!["details"]!.ToJsonString());
+    }
+
+    [Fact]
     public async Task A_rejected_token_is_logged()
     {
         await StartAsync("{level: Metadata}");
