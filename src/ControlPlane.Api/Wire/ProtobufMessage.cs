@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
+using System.Text;
 
 namespace ControlPlane.Api.Wire;
 
@@ -49,6 +50,8 @@ internal enum ProtobufKind
 /// <summary>A compiled message of <c>protobuf.json</c>. Immutable.</summary>
 internal sealed class ProtobufMessage(string name, ProtobufForm form, ImmutableArray<ProtobufField> fields)
 {
+    private ProtobufField[][]? _byNameLength;
+
     public string Name => name;
 
     public ProtobufForm Form => form;
@@ -60,6 +63,29 @@ internal sealed class ProtobufMessage(string name, ProtobufForm form, ImmutableA
 
     /// <summary>The fields in descending number order, because the encoder writes backwards.</summary>
     public ImmutableArray<ProtobufField> Descending { get; } = [.. fields.OrderByDescending(field => field.Number)];
+
+    /// <summary>The subset of the fields that are <see cref="ProtobufField.IsInline"/>.</summary>
+    public ImmutableArray<ProtobufField> Inline { get; } = [.. fields.Where(field => field.IsInline)];
+
+    /// <summary>Returns the field with a JSON name, or null. Inline fields have none.</summary>
+    public ProtobufField? Find(ReadOnlySpan<byte> jsonName)
+    {
+        var byLength = _byNameLength ??= GroupByNameLength();
+        if (jsonName.Length >= byLength.Length) return null;
+        foreach (var field in byLength[jsonName.Length])
+        {
+            if (jsonName.SequenceEqual(field.Utf8Name)) return field;
+        }
+
+        return null;
+    }
+
+    private ProtobufField[][] GroupByNameLength()
+    {
+        var named = Descending.Where(field => !field.IsInline).ToLookup(field => field.Utf8Name.Length);
+        var lengthMax = named.Select(group => group.Key).DefaultIfEmpty().Max();
+        return [.. Enumerable.Range(0, lengthMax + 1).Select(length => named[length].ToArray())];
+    }
 }
 
 /// <summary>One field of a message.</summary>
@@ -71,6 +97,8 @@ internal sealed class ProtobufField(ProtobufCatalog catalog, string? messageName
 
     /// <summary>The JSON name.</summary>
     public required string Name { get; init; }
+
+    public byte[] Utf8Name => field ??= Encoding.UTF8.GetBytes(Name);
 
     public required ProtobufKind Kind { get; init; }
 

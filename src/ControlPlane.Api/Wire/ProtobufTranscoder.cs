@@ -23,6 +23,8 @@ namespace ControlPlane.Api.Wire;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class ProtobufTranscoder
 {
+    private const string DefinitionKind = "CustomResourceDefinition";
+
     /// <summary>The four-byte prefix of every body.</summary>
     public static ReadOnlySpan<byte> Magic => "k8s\0"u8;
 
@@ -57,6 +59,32 @@ public static class ProtobufTranscoder
         return encoder.TryEncodeFields(Encodable(document), message) ? encoder.ToArray() : null;
     }
 
+    /// <summary>Like <see cref="TryEncode(JsonObject)"/>, for serialized JSON.</summary>
+    internal static byte[]? TryEncodeJson(ReadOnlySpan<byte> json)
+    {
+        var kind = KindOf(json);
+        if (!TryEncodeItemJson(json, kind, new DirectProtobufEncoder(), out var item)) return null;
+        return [.. EnvelopeHead(kind.ApiVersion, kind.Kind, item.Length), .. item.Span, .. ListEnd];
+    }
+
+    /// <summary>Like <see cref="TryEncodeItem"/>, for serialized JSON.</summary>
+    /// <param name="item">Valid until the encoder is used again.</param>
+    internal static bool TryEncodeItemJson(
+        ReadOnlySpan<byte> json, GroupVersionKind kind, DirectProtobufEncoder encoder, out ReadOnlyMemory<byte> item)
+    {
+        item = default;
+        if (ProtobufCatalog.BuiltIn.Find(kind) is not { } message) return false;
+        if (kind.Kind != DefinitionKind && encoder.TryEncode(json, message))
+        {
+            item = encoder.Written;
+            return true;
+        }
+
+        var general = TryEncodeItem((JsonObject)JsonNode.Parse(json)!);
+        item = general;
+        return general is not null;
+    }
+
     /// <summary>
     /// Encodes the start of a streamed list. The caller writes each item after its <see cref="ItemHead"/> and finishes
     /// with <see cref="ListEnd"/>.
@@ -66,9 +94,7 @@ public static class ProtobufTranscoder
     public static byte[]? TryEncodeListHead(JsonObject list, long itemsSize)
     {
         if (TryEncodeItem(list) is not { } fields) return null;
-        var type = new ProtobufWriter().Text(1, list.Text("apiVersion")).Text(2, list.Text("kind"));
-        return [.. Magic, .. new ProtobufWriter().Bytes(1, type.Written).Written,
-            .. ProtobufWriter.HeadOf(2, fields.Length + itemsSize), .. fields];
+        return [.. EnvelopeHead(list.Text("apiVersion"), list.Text("kind"), fields.Length + itemsSize), .. fields];
     }
 
     /// <summary>Returns the tag and length that precede a list item. Every list stores its items in field 2.</summary>
@@ -77,7 +103,16 @@ public static class ProtobufTranscoder
     /// <summary>The trailer of every envelope: an empty content encoding and content type.</summary>
     public static ReadOnlySpan<byte> ListEnd => [0x1a, 0x00, 0x22, 0x00];
 
+    private static byte[] EnvelopeHead(string apiVersion, string kind, long size)
+    {
+        var type = new ProtobufWriter().Text(1, apiVersion).Text(2, kind);
+        return [.. Magic, .. new ProtobufWriter().Bytes(1, type.Written).Written, .. ProtobufWriter.HeadOf(2, size)];
+    }
+
+    private static GroupVersionKind KindOf(ReadOnlySpan<byte> json) => GroupVersionKind.From(
+        JsonSearch.TextOf(JsonSearch.Find(json, "apiVersion"u8)), JsonSearch.TextOf(JsonSearch.Find(json, "kind"u8)));
+
     // One CRD with a mistyped keyword must not break the list of all.
     private static JsonObject Encodable(JsonObject document) =>
-        document.Text("kind") == "CustomResourceDefinition" ? SchemaKeywords.WithoutMistyped(document) : document;
+        document.Text("kind") == DefinitionKind ? SchemaKeywords.WithoutMistyped(document) : document;
 }

@@ -34,11 +34,11 @@ internal sealed class EncodingCache(ResourceObject source)
 
         if (form.Shape == ResponseShape.PartialObjectMetadata)
         {
-            return Shared(ref _metadata, form, () => ObjectEncoder.PartialMetadata(source, form.MetaVersion));
+            return Shared(ref _metadata, form, () => ObjectEncoder.PartialMetadata(source, form));
         }
 
         return form.Media == MediaKind.Protobuf
-            ? _protobuf ??= ProtobufTranscoder.TryEncode(source.ToDocument()) ?? []
+            ? _protobuf ??= ProtobufTranscoder.TryEncodeJson(source.Json.Span) ?? []
             : (_sent ??= new(WithNulls.Json)).Value;
     }
 

@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Tables;
@@ -21,11 +23,13 @@ internal static class ObjectEncoder
         source.WithContent(NullFields.Of(source.Resource.Kind).AddTo(source.Content));
 
     /// <summary>Encodes <c>PartialObjectMetadata</c>, copying the metadata bytes without parsing them.</summary>
-    public static byte[] PartialMetadata(ResourceObject source, string metaVersion)
+    public static byte[] PartialMetadata(ResourceObject source, ResponseFormat form)
     {
         var buffer = new ArrayBufferWriter<byte>(512);
-        WritePartialMetadata(buffer, source, metaVersion);
-        return buffer.WrittenSpan.ToArray();
+        WritePartialMetadata(buffer, source, form.MetaVersion);
+        return form.Media == MediaKind.Protobuf
+            ? ProtobufTranscoder.TryEncodeJson(buffer.WrittenSpan) ?? []
+            : buffer.WrittenSpan.ToArray();
     }
 
     public static void WritePartialMetadata(IBufferWriter<byte> output, ResourceObject source, string metaVersion)
@@ -52,7 +56,7 @@ internal static class ObjectEncoder
         using (var writer = new Utf8JsonWriter(output, Options))
         {
             writer.WriteStartArray();
-            foreach (var cell in KindTable.RulesOf(source.Resource).Cells(source.ToDocument(), now))
+            foreach (var cell in KindTable.RulesOf(source.Resource).Cells(DocumentForCells(source), now))
             {
                 WriteCell(writer, cell);
             }
@@ -95,6 +99,17 @@ internal static class ObjectEncoder
         if (hasColumns) WriteColumns(output, resource);
         else output.Write("null"u8);
         output.Write(",\"rows\":["u8);
+    }
+
+    // managedFields is half of a typical object, and only a custom kind's column can read it.
+    private static JsonObject DocumentForCells(ResourceObject source)
+    {
+        var json = source.Json.Span;
+        var entries = source.Resource.Custom is null ? JsonSearch.Find(json, "metadata"u8, "managedFields"u8) : [];
+        if (entries.IsEmpty) return (JsonObject)JsonNode.Parse(json)!;
+        var end = JsonSearch.EndOf(json, entries);
+        byte[] shorter = [.. json[..(end - entries.Length)], .. "[]"u8, .. json[end..]];
+        return (JsonObject)JsonNode.Parse(shorter)!;
     }
 
     private static void WriteColumns(IBufferWriter<byte> output, ResourceDescriptor resource)

@@ -26,6 +26,8 @@ internal sealed class ListWriter(
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
     };
 
+    private static readonly GroupVersionKind PartialKind = new("meta.k8s.io", "v1", "PartialObjectMetadata");
+
     private readonly byte[] _stored = StoredForm.HeadOf(resource.Kind.ApiVersion, resource.Kind.Kind);
     private readonly NullFields _nulls = NullFields.Of(resource.Kind);
     private readonly ArrayBufferWriter<byte> _item = new();
@@ -112,14 +114,19 @@ internal sealed class ListWriter(
         await output.SendAsync(cancellationToken);
     }
 
-    // Protobuf is length-prefixed, so the items are encoded twice: once to measure them and once to send them.
+    // Protobuf is length-prefixed, so the items are encoded twice: once to measure them and once to send them. Keeping
+    // them in between would cost each reader the size of the list.
     private async Task WriteProtobufAsync(PipeWriter output, CancellationToken cancellationToken)
     {
+        var encoder = new DirectProtobufEncoder();
         long size = 0;
+        long sizeAtYield = 0;
         foreach (var record in page.Records)
         {
-            var item = EncodeItem(record);
-            size += ProtobufTranscoder.ItemHead(item.Length).Length + item.Length;
+            var length = EncodeItem(record, encoder).Length;
+            size += ProtobufTranscoder.ItemHead(length).Length + length;
+            if (size - sizeAtYield < ChunkedWriter.SizeBytes) continue;
+            sizeAtYield = size;
             await Task.Yield();
         }
 
@@ -128,19 +135,25 @@ internal sealed class ListWriter(
         output.Write(ProtobufTranscoder.TryEncodeListHead(frame, size));
         foreach (var record in page.Records)
         {
-            var item = EncodeItem(record);
+            var item = EncodeItem(record, encoder);
             output.Write(ProtobufTranscoder.ItemHead(item.Length));
-            await output.WriteChunkedAsync(item, cancellationToken);
+            if (item.Length > ChunkedWriter.SizeBytes) await output.WriteChunkedAsync(item, cancellationToken);
+            else output.Write(item.Span);
+            await output.SendWhenFullAsync(cancellationToken);
         }
 
         output.Write(ProtobufTranscoder.ListEnd);
         await output.SendAsync(cancellationToken);
     }
 
-    private byte[] EncodeItem(Record record)
+    private ReadOnlyMemory<byte> EncodeItem(Record record, DirectProtobufEncoder encoder)
     {
-        var item = ProtobufTranscoder.TryEncodeItem(StoredObjects.ToObject(resource, record).ToDocument());
-        Invariant.That(item is not null);
+        _item.ResetWrittenCount();
+        var isWhole = form.Shape == ResponseShape.Object;
+        if (isWhole) StoredForm.WriteWithResourceVersion(_item, record.Value.Span, record.Modified.Value);
+        else ObjectEncoder.WritePartialMetadata(_item, StoredObjects.ToObject(resource, record), form.MetaVersion);
+        var kind = isWhole ? resource.Kind : PartialKind;
+        Invariant.That(ProtobufTranscoder.TryEncodeItemJson(_item.WrittenSpan, kind, encoder, out var item));
         return item;
     }
 
@@ -187,11 +200,14 @@ internal sealed class ListWriter(
         switch (form.Shape)
         {
             case ResponseShape.Table:
-                ObjectEncoder.WriteTableRow(output, StoredObjects.ToObject(resource, record), form, now);
-                return default;
+                // Each write to a connection takes its lock, so the parts are joined first.
+                _item.ResetWrittenCount();
+                ObjectEncoder.WriteTableRow(_item, StoredObjects.ToObject(resource, record), form, now);
+                return _item.WrittenMemory;
             case ResponseShape.PartialObjectMetadata or ResponseShape.PartialObjectMetadataList:
-                ObjectEncoder.WritePartialMetadata(output, StoredObjects.ToObject(resource, record), form.MetaVersion);
-                return default;
+                _item.ResetWrittenCount();
+                ObjectEncoder.WritePartialMetadata(_item, StoredObjects.ToObject(resource, record), form.MetaVersion);
+                return _item.WrittenMemory;
             default:
                 // Items omit kind and apiVersion, unless they are custom objects.
                 output.Write(resource.Custom is null ? "{\"metadata\":{"u8 : _stored);

@@ -49,7 +49,7 @@ internal static class Negotiation
         string? listNeeded = null;
         foreach (var range in Accepted(request))
         {
-            if (MediaOf(range.Type) is not { } media || !canEncode(media)) continue;
+            if (MediaOf(range.Type) is not { } media) continue;
             var shape = range.Parameter("as") switch
             {
                 "" => ResponseShape.Object,
@@ -59,6 +59,9 @@ internal static class Negotiation
                 _ => (ResponseShape?)null,
             };
             if (shape is null) continue;
+            // Every kind's metadata has a protobuf form, also if the kind has none.
+            var isProtobufShape = media == MediaKind.Protobuf && shape != ResponseShape.Object;
+            if (!isProtobufShape && !canEncode(media)) continue;
             if (shape != ResponseShape.Object)
             {
                 if (!allowsShapes || range.Parameter("g") != "meta.k8s.io"
@@ -67,8 +70,8 @@ internal static class Negotiation
                     continue;
                 }
 
-                // We have no protobuf schema for these types. Clients that request it list JSON as a fallback.
-                if (media == MediaKind.Protobuf) continue;
+                // Clients that request other shapes in protobuf list JSON as a fallback.
+                if (isProtobufShape && (shape == ResponseShape.Table || range.Parameter("v") != "v1")) continue;
                 if (shape == ResponseShape.PartialObjectMetadataList && !isList)
                 {
                     listNeeded = "you requested PartialObjectMetadataList, but the requested object is not a list";

@@ -157,8 +157,7 @@ internal sealed class ResponseWriter(IYamlCodec? yaml, TimeProvider time)
         if (nulls is not null && form.Media != MediaKind.Protobuf) json = nulls.AddTo(json);
         var body = json;
         if (form.Media == MediaKind.Yaml) body = yaml!.Encode(JsonNode.Parse(json.Span)!);
-        else if (form.Media == MediaKind.Protobuf
-            && ProtobufTranscoder.TryEncode((JsonObject)JsonNode.Parse(json.Span)!) is { } protobuf)
+        else if (form.Media == MediaKind.Protobuf && ProtobufTranscoder.TryEncodeJson(json.Span) is { } protobuf)
         {
             body = protobuf;
         }
