@@ -54,6 +54,11 @@ public sealed class LabelSelector
 
     public bool IsEverything => _requirements.IsEmpty && !_matchesNothing;
 
+    /// <summary>The first label that must have one value that is not empty, or null.</summary>
+    internal (string Name, string Value)? FirstEquality =>
+        _requirements.FirstOrDefault(one => one is { Operator: LabelOperator.In, Values: [{ Length: > 0 }] })
+            is { } found ? (found.Key, found.Values[0]) : null;
+
     /// <summary>Returns whether the labels match.</summary>
     /// <param name="labels">Null is treated as empty.</param>
     public bool Matches(IReadOnlyDictionary<string, string>? labels)

@@ -16,7 +16,7 @@ internal sealed class ObjectReader(PipelineContext context)
     // The time a read waits for a revision that this server has not applied yet.
     private static readonly TimeSpan FutureRevisionTimeout = TimeSpan.FromSeconds(3);
 
-    private readonly PodsByNode _podsByNode = new(context);
+    private readonly ListIndexes _indexes = new(context);
     private readonly SemaphoreSlim _rebuilding = new(1);
 
     /// <exception cref="ApiException">404 if the object does not exist.</exception>
@@ -56,10 +56,11 @@ internal sealed class ObjectReader(PipelineContext context)
         }
 
         var candidates = view.Range(start, ObjectKeys.EndOf(prefix));
-        if (selection is { ExactNode: { } node, Namespace: null } && request.Continue is null
-            && request.Freshness.Kind is FreshnessKind.Any or FreshnessKind.Consistent or FreshnessKind.NotOlderThan)
+        if (request.Continue is null
+            && request.Freshness.Kind is FreshnessKind.Any or FreshnessKind.Consistent or FreshnessKind.NotOlderThan
+            && await _indexes.FindAsync(selection, view, cancellationToken) is { } found)
         {
-            (view, candidates) = await _podsByNode.FindAsync(node, view, cancellationToken);
+            (view, candidates) = found;
         }
 
         var page = List(view, request with { Selection = selection }, prefix, candidates, expiresAt);

@@ -9,14 +9,16 @@ namespace ControlPlane.ApiServer.Storage;
 /// State that is derived from all objects of a resource. It catches up from the store's history when it is used, so it
 /// costs nothing in between. Not thread-safe.
 /// </summary>
-internal abstract class ResourceIndex(ResourceDescriptor resource, StoredValueValidator values)
+/// <param name="namespace">Null for all namespaces.</param>
+internal abstract class ResourceIndex(
+    ResourceDescriptor resource, StoredValueValidator values, string? @namespace = null)
 {
     protected const int ChangesPerRead = 1024;
 
     // Catching up with more can take seconds, and Raft needs the thread pool.
     private const int InlineRevisionsMax = 20_000;
 
-    private readonly byte[] _prefix = ObjectKeys.Prefix(resource, null);
+    private readonly byte[] _prefix = ObjectKeys.Prefix(resource, @namespace);
 
     /// <summary>The revision that the state reflects, or -1 until it is built.</summary>
     public long Revision { get; private set; } = -1;
@@ -39,7 +41,7 @@ internal abstract class ResourceIndex(ResourceDescriptor resource, StoredValueVa
                 Reset(view.Revision.Value);
                 foreach (var record in view.Range(_prefix, ObjectKeys.EndOf(_prefix)))
                 {
-                    Apply(record.Key.Span, values.Check(resource, record), record.Modified.Value);
+                    ApplyStored(record.Key.Span, record, record.Modified.Value);
                 }
 
                 Revision = view.Revision.Value;
@@ -49,7 +51,7 @@ internal abstract class ResourceIndex(ResourceDescriptor resource, StoredValueVa
             foreach (var (revision, key, current, _) in read.Changes)
             {
                 if (!key.Span.StartsWith(_prefix)) continue;
-                Apply(key.Span, Check(current), revision.Value);
+                ApplyStored(key.Span, current, revision.Value);
             }
 
             Revision = read.Through.Value;
@@ -64,4 +66,14 @@ internal abstract class ResourceIndex(ResourceDescriptor resource, StoredValueVa
 
     /// <param name="record">Null if the object was deleted or is invalid.</param>
     protected abstract void Apply(ReadOnlySpan<byte> key, Record? record, long revision);
+
+    /// <summary>Called instead of <see cref="Apply"/> for a value that is not a valid object.</summary>
+    protected virtual void ApplyDamaged(ReadOnlySpan<byte> key, long revision) => Apply(key, null, revision);
+
+    private void ApplyStored(ReadOnlySpan<byte> key, Record? stored, long revision)
+    {
+        var valid = Check(stored);
+        if (stored is not null && valid is null) ApplyDamaged(key, revision);
+        else Apply(key, valid, revision);
+    }
 }
