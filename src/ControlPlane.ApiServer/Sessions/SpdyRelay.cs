@@ -1,4 +1,6 @@
 using System.Net.WebSockets;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Spdy;
 
@@ -14,6 +16,9 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
 
     // The time a client has to open its streams, and later to disconnect.
     private static readonly TimeSpan ClientTimeout = TimeSpan.FromSeconds(30);
+
+    private static readonly ApiStatus AgentLost = ApiErrors.ServiceUnavailable(
+        "the connection to the node's agent was lost, so the command's result is unknown").Status;
 
     /// <summary>Completes when the process exits or the client disconnects.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -65,7 +70,13 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
                 }
             }
 
-            await CopyToClientAsync(streams, cancellationToken);
+            var isComplete = await CopyToClientAsync(streams, cancellationToken);
+            // A client takes an error stream that ends empty for success.
+            if (!isComplete && streams.TryGetValue(PodSession.Status, out var errors))
+            {
+                await errors.WriteAsync(JsonBytes.Of(AgentLost.ToDocument()), cancellationToken);
+            }
+
             foreach (var stream in opened.Values) await stream.CloseAsync(cancellationToken);
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
@@ -108,19 +119,37 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
     }
 
     /// <summary>Forwards the agent's messages until it closes the session.</summary>
-    private async Task CopyToClientAsync(Dictionary<byte, SpdyStream> streams, CancellationToken cancellationToken)
+    /// <returns>False if the session broke before the process's status arrived.</returns>
+    private async Task<bool> CopyToClientAsync(
+        Dictionary<byte, SpdyStream> streams, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];
         SpdyStream? stream = null;
+        var hasStatus = false;
         for (var isNew = true; ;)
         {
-            var part = await session.ReceiveAsync(buffer, cancellationToken);
-            if (part.MessageType == WebSocketMessageType.Close) return;
+            if (await ReceiveAsync(buffer, cancellationToken) is not { } part) return hasStatus;
+            if (part.MessageType == WebSocketMessageType.Close) return true;
             var start = isNew && part.Count > 0 ? 1 : 0;
             if (start == 1) stream = streams.GetValueOrDefault(buffer[0]);
+            hasStatus |= start == 1 && buffer[0] == PodSession.Status;
             isNew = part.EndOfMessage;
             if (stream is null) continue;
             await stream.WriteAsync(buffer.AsMemory(start, part.Count - start), cancellationToken);
+        }
+    }
+
+    // Returns null if the agent's session has broken.
+    private async ValueTask<ValueWebSocketReceiveResult?> ReceiveAsync(
+        byte[] buffer, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await session.ReceiveAsync(buffer, cancellationToken);
+        }
+        catch (Exception exception) when (SessionEnd.Is(exception) && !cancellationToken.IsCancellationRequested)
+        {
+            return null;
         }
     }
 }
