@@ -43,7 +43,9 @@ public sealed class OperatingTests
             scratch["backup.snap"], "--data", group.Data("s4"), "--name", "s4", "--initial-cluster", group.List("s4") };
         Assert.Contains("nothing was written", (await group.RunAsync([.. restore, "--dry-run"])).Output);
         Assert.False(Directory.Exists(Path.Combine(group.Data("s4"), "store")));
-        Assert.Equal(0, (await group.RunAsync(restore)).ExitCode);
+        var restored = await group.RunAsync(restore);
+        Assert.Equal(0, restored.ExitCode);
+        Assert.Contains("Repeat those revocations", restored.Error);
         Assert.Contains("is not empty", (await group.RunAsync(restore)).Error);
         Assert.Equal(2, (await group.RunAsync([.. restore[..^1], group.List("s3")])).ExitCode);
         await group.StartAsync("s4");
@@ -63,6 +65,7 @@ public sealed class OperatingTests
         await using var group = await Operator.LaunchAsync(scratch, 1);
         await group.StartAsync("s1");
         // A cluster that was upgraded from 0.1 has no switches.
+        await group.OkAsync("s1", "feature", "disable", "kept-settings");
         await group.OkAsync("s1", "delete", "configmap", "controlplane-features", "-n", "kube-system");
         await group.OkAsync("s1", "feature", "disable", "reclaim");
 

@@ -181,6 +181,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Restore a volume only to a node that has enough free disk space",
         check: "A restore fails if no node has it. Name a node whose file system compresses files with `--node`");
 
+    internal static ClusterFeature KeptSettings { get; } = Add(ProductRelease.V07, "kept-settings",
+        "Reject the deletion of the ConfigMaps that hold the feature switches and the address ranges",
+        check: "A script that deletes one then needs `--force --grace-period=0`");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 

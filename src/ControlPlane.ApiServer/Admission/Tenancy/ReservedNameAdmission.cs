@@ -1,7 +1,9 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission.Tenancy;
@@ -40,8 +42,22 @@ internal sealed class ReservedNameAdmission : AdmissionPlugin
 
     public override void Validate(AdmissionRequest request)
     {
-        if (request.Caller.IsIn(Caller.Masters) || ReservedNames.RecordOf(request) is not { } record
-            || (record.Writer == ReservedFor.Creator && request.Target.CreatesObject)
+        if (ReservedNames.RecordOf(request) is not { } record) return;
+        if (!request.Caller.IsIn(Caller.Masters)) RequireUnchanged(request, record);
+        if (record.IsKept && request.Target.Operation == AdmissionOperation.Delete) RequireForce(request, record);
+    }
+
+    private static void RequireForce(AdmissionRequest request, ReservedRecord record)
+    {
+        if (request.IsForcedDeletion || !request.View.IsEnabled(ClusterFeature.KeptSettings)) return;
+        throw ApiErrors.Forbidden(request.Resource, request.Name, $"it holds {record.Content}, which the cluster "
+            + "needs. To delete it anyway, run: kubectl delete configmap -n kube-system "
+            + $"{request.Name} --force --grace-period=0");
+    }
+
+    private static void RequireUnchanged(AdmissionRequest request, ReservedRecord record)
+    {
+        if ((record.Writer == ReservedFor.Creator && request.Target.CreatesObject)
             || JsonNode.DeepEquals(ContentOf(request.Object), ContentOf(request.OldObject)))
         {
             return;

@@ -47,6 +47,9 @@ internal sealed record ReservedRecord(
     /// <summary>A prefix of <c>type</c> that reserves a Secret of any name, or null.</summary>
     public string? Type { get; init; }
 
+    /// <summary>Whether its loss would change the whole cluster, so that a deletion must be forced.</summary>
+    public bool IsKept { get; init; }
+
     public bool Matches(string name, JsonObject? document) =>
         (Type is not null && document.Text("type").StartsWith(Type, StringComparison.Ordinal)) || Name switch
         {
@@ -88,8 +91,8 @@ internal static class ReservedNames
 
     public static ImmutableArray<ReservedRecord> Records { get; } =
     [
-        new(ConfigMap.Resource, ClusterFeature.Key.Name, "the feature switches"),
-        new(ConfigMap.Resource, ClusterRanges.ConfigMapName, "the cluster's address ranges"),
+        new(ConfigMap.Resource, ClusterFeature.Key.Name, "the feature switches") { IsKept = true },
+        new(ConfigMap.Resource, ClusterRanges.ConfigMapName, "the cluster's address ranges") { IsKept = true },
         new(ConfigMap.Resource, "controlplane-public-addresses", "the names in the servers' certificates"),
         new(ConfigMap.Resource, "controlplane-backup", "the status of backups"),
         new(ConfigMap.Resource, "controlplane-backup-owner", "the ID of the backups that this cluster may delete"),

@@ -111,6 +111,8 @@ internal static class SnapshotCommand
         terminal.Out.WriteLine(
             $"resumes at revision {Format(plan.Revision)}, which forces clients of the old cluster to relist");
         PrintHold(target, terminal);
+        terminal.Error.WriteLine("Warning: users, tokens and certificates that were revoked after this was saved are "
+            + "valid again. Repeat those revocations once the cluster runs.");
         if (restoreFiles is null && plan.Source.EncryptionKeyId is { } key)
         {
             terminal.Out.WriteLine($"needs key {key} in pki/encryption.keys or --encryption-key-file to start");

@@ -40,6 +40,27 @@ public sealed class ReservedNameTests
             documented.Order());
     }
 
+    [Theory]
+    [InlineData("controlplane-features")]
+    [InlineData("cluster-network")]
+    [Trait("FeatureOff", "kept-settings"), Trait("FeatureOn", "kept-settings")]
+    public async Task The_deletion_of_the_clusters_settings_must_be_forced(string name)
+    {
+        await using var api = await TestPipeline.StartAsync();
+        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
+        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name, InSystem);
+        await api.CreateAsync(ConfigMap.Resource, ClusterRanges.ConfigMapName, InSystem);
+        var key = ClusterFeature.Key with { Name = name };
+        var plain = new DeleteRequest(TestPipeline.Request().Caller, null, null, null, null, DryRun: true, []);
+        Assert.True((await api.Pipeline.DeleteAsync(key, plain, default)).IsGone);
+
+        await api.PatchAsync(ClusterFeature.Key, "data: {kept-settings: 'true'}");
+
+        var rejection = await Assert.ThrowsAsync<ApiException>(() => api.Pipeline.DeleteAsync(key, plain, default));
+        Assert.Contains($"{name} --force --grace-period=0", rejection.Message);
+        Assert.True((await api.Pipeline.DeleteAsync(key, plain with { GracePeriodSeconds = 0 }, default)).IsGone);
+    }
+
     [Fact]
     public async Task A_role_opens_no_reserved_record_but_an_unchanged_one_can_be_applied()
     {
