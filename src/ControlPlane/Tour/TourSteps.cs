@@ -125,8 +125,8 @@ internal sealed class TourSteps(TourCluster cluster, TourApi api, TerminalWriter
         await ApplyAsync([Production, Staging], stop);
         await WatchPodsAsync(() => IsShared(PoolPods), stop);
         var preempted = borrowers.Except(Running().Select(pod => pod.Metadata.Uid)).Count();
-        Print($"They return, and preempt {preempted} of its pods in {SecondsSince(started)}. Production comes");
-        Print("first, and staging has twice the weight of development:");
+        Print($"Production and staging preempt {preempted} of development's pods in {SecondsSince(started)}.");
+        Print("Production comes first, and staging has twice the weight of development:");
         PrintShares();
     }
 

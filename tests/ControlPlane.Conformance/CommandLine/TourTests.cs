@@ -24,7 +24,7 @@ public sealed class TourTests
         string[] story =
         [
             "Real servers: s1", "Hello from ControlPlane, pod hello-", "3 of 3 complete", "Simulated nodes: 4",
-            @"development +\[#{24}\] 8 running", "preempt [6-8] of its pods", @"production +\S+ 3 running",
+            @"development +\[#{24}\] 8 running", "preempt [6-8] of development", @"production +\S+ 3 running",
             "marked as lost", @"that work runs on sim\d", "is the new leader", "100 acknowledged, 0 lost",
         ];
         Assert.Matches($"(?s){string.Join(".*", story)}", tour.Output);
