@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
 
@@ -68,6 +69,8 @@ internal static class ServerRoutes
             // The response has only what the user may list.
             Problems => Readers,
             PluginReviews => Plugins,
+            // It only calculates with its input.
+            SlotRange.Route => Users,
             // Only names and addresses, which monitoring needs.
             Root + "members" when request.Verb == "get" => null,
             _ => Administrators,

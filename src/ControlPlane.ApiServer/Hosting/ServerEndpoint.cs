@@ -1,6 +1,8 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;
@@ -59,6 +61,11 @@ internal sealed class ServerEndpoint(
                 var link = options.DashboardLink(http.Request.Host.Host, http.Caller());
                 await SmallBody.RespondAsync(http, new JsonObject { ["link"] = link?.AbsoluteUri });
                 return true;
+            case "/controlplane" when path == SlotRange.Route:
+                http.Request.RequirePost();
+                var range = SlotRange.FromJson((await SmallBody.ReadAsync(http)).Document);
+                await SmallBody.RespondAsync(http, SlotsOf(range));
+                return true;
             case "/controlplane" when path == ServerRoutes.PluginReviews:
                 await pluginReviews.ServeAsync(http);
                 return true;
@@ -79,6 +86,22 @@ internal sealed class ServerEndpoint(
     }
 
     private static string RootOf(string path) => path.IndexOf('/', 1) is >= 0 and var slash ? path[..slash] : path;
+
+    private JsonObject SlotsOf(SlotRange range)
+    {
+        try
+        {
+            var slots = range.Find(options.Time.GetUtcNow()) ?? throw ApiErrors.BadRequest(
+                $"this server lacks the time zone {Excerpt.Of(range.TimeZone!, 60)}; install tzdata on it");
+            var response = new JsonObject();
+            response.SetTexts("slots", slots.ConvertAll(Timestamps.Format));
+            return response;
+        }
+        catch (FormatException invalid)
+        {
+            throw ApiErrors.BadRequest(invalid.Message);
+        }
+    }
 
     private async Task CheckAsync(HttpContext http, string name, string? only)
     {

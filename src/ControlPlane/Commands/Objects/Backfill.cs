@@ -6,9 +6,9 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
-using ControlPlane.Api.Schedules;
 using ControlPlane.Cli;
 using ControlPlane.Cli.Follow;
+using ControlPlane.Client.Http;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Commands.Objects;
@@ -16,31 +16,25 @@ namespace ControlPlane.Commands.Objects;
 /// <summary>Runs past slots of a Workflow. A slot's run has a fixed name, so repeating a backfill resumes it.</summary>
 internal sealed class Backfill(IResourceClient client, Workflow workflow, Terminal terminal)
 {
-    private const int SlotsMax = 1_000;
-
     /// <summary>Returns the past slots between two dates or times, both inclusive.</summary>
-    public static List<DateTimeOffset> Slots(Workflow workflow, string from, string to, DateTimeOffset now)
+    public static async Task<List<DateTimeOffset>> SlotsAsync(
+        ApiConnection connection, Workflow workflow, string from, string to, CancellationToken cancellationToken)
     {
-        if (!TimeZones.TryFind(workflow.Spec.TimeZone, out var zone))
-        {
-            throw new UserException($"this host lacks the time zone {workflow.Spec.TimeZone}; install tzdata");
-        }
-
-        if ((workflow with { Spec = workflow.Spec with { Suspend = false } }).CreateClock() is not { } clock
-            || workflow.Spec.Schedule!.Contains("@every"))
+        var range = SlotRange.Of(workflow, from, to);
+        if (!range.HasFixedSlots)
         {
             throw new UserException(
                 $"workflow {workflow.Metadata.Name} has no fixed slots; set spec.schedule to a cron expression");
         }
 
-        var first = Parse("--from", from, TimeOnly.MinValue, zone);
-        var last = Parse("--to", to, TimeOnly.MaxValue, zone);
-        var slots = clock.After(first.AddSeconds(-1)).TakeWhile(slot => slot <= last && slot <= now)
-            .Take(SlotsMax + 1).ToList();
+        RequireDateOrTime("--from", from);
+        RequireDateOrTime("--to", to);
+        var slots = await FindAsync(connection, range, cancellationToken);
         return slots.Count switch
         {
             0 => throw new UserException($"the schedule has no past slot from {from} to {to}; change the range"),
-            > SlotsMax => throw new UserException($"{from} to {to} has more than {SlotsMax} slots; split the range"),
+            > SlotRange.SlotsMax =>
+                throw new UserException($"{from} to {to} has more than {SlotRange.SlotsMax} slots; split the range"),
             _ => slots,
         };
     }
@@ -86,22 +80,29 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
         }
     }
 
-    private static DateTimeOffset Parse(string flag, string text, TimeOnly timeOfDay, TimeZoneInfo zone)
+    private static async Task<List<DateTimeOffset>> FindAsync(
+        ApiConnection connection, SlotRange range, CancellationToken cancellationToken)
     {
-        var culture = CultureInfo.InvariantCulture;
-        if (DateOnly.TryParseExact(text, "yyyy-MM-dd", culture, default, out var day) && day.Year is >= 1970 and < 9999)
+        try
         {
-            var local = day.ToDateTime(timeOfDay);
-            if (!zone.IsAmbiguousTime(local)) return new(local, zone.GetUtcOffset(local));
-
-            // A day starts at the first of two midnights, and ends at the second of two last moments.
-            var offsets = zone.GetAmbiguousTimeOffsets(local);
-            return new(local, timeOfDay == TimeOnly.MinValue ? offsets.Max() : offsets.Min());
+            var response = await connection.FetchAsync(
+                HttpMethod.Post, SlotRange.Route, JsonBytes.Of(range.ToJson()), cancellationToken: cancellationToken);
+            var slots = JsonNode.Parse(response).Texts("slots");
+            return slots.ConvertAll(slot => DateTimeOffset.Parse(slot, CultureInfo.InvariantCulture));
         }
+        catch (ApiException rejected) when (rejected.Status.Code is 403 or 404)
+        {
+#pragma warning disable RS0030 // A server of release 0.6 lacks the route.
+            var slots = range.Find(TimeProvider.System.GetUtcNow());
+#pragma warning restore RS0030
+            return slots ?? throw new UserException(
+                $"this host lacks the time zone {range.TimeZone}; install tzdata, or upgrade the servers");
+        }
+    }
 
-        string[] formats = ["yyyy-MM-dd'T'HH:mm:ss'Z'", "yyyy-MM-dd'T'HH:mm:sszzz"];
-        return DateTimeOffset.TryParseExact(text, formats, culture, DateTimeStyles.AssumeUniversal, out var time)
-            && time.Year >= 1970 ? time
-            : throw new InputException($"{flag} \"{text}\" is invalid; write 2026-01-31 or 2026-01-31T06:00:00Z");
+    private static void RequireDateOrTime(string flag, string text)
+    {
+        if (SlotRange.IsDateOrTime(text)) return;
+        throw new InputException($"{flag} \"{text}\" is invalid; write 2026-01-31 or 2026-01-31T06:00:00Z");
     }
 }

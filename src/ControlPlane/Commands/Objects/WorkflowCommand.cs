@@ -149,8 +149,8 @@ internal static class WorkflowCommand
             var found = await cluster.Client.GetAsync(
                 KeyOf(cluster, Workflow.Resource, parsed.GetValue(name)!), cancellationToken);
             var workflow = WithParameters(found.As<Workflow>(), parsed.GetValue(parameters));
-            var slots = Backfill.Slots(
-                workflow, parsed.GetValue(from)!, parsed.GetValue(to)!, TimeProvider.System.GetUtcNow());
+            var slots = await Backfill.SlotsAsync(
+                cluster.Connection, workflow, parsed.GetValue(from)!, parsed.GetValue(to)!, cancellationToken);
             await new Backfill(cluster.Client, workflow, terminal).RunAsync(slots, width, cancellationToken);
             return ExitCode.Success;
         });

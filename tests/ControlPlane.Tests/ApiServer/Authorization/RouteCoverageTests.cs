@@ -4,6 +4,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
@@ -76,6 +77,9 @@ public sealed class RouteCoverageTests(ServerFixture server) : IClassFixture<Ser
 
         // Neither do the problems, which are filtered by them.
         allowed.Remove($"GET {ServerRoutes.Problems}");
+
+        // It only calculates with its input.
+        allowed.Remove($"POST {SlotRange.Route}");
 
         // Any user may ask whether CI tokens are supported. Getting one needs permissions in the body's namespace.
         allowed.Remove($"GET {CiIdentity.TokensPath}");

@@ -10,7 +10,6 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Commands.Objects;
 using ControlPlane.Controllers.CronJobs;
 using ControlPlane.Controllers.Jobs;
 using ControlPlane.Controllers.Pods;
@@ -209,7 +208,7 @@ public sealed class ScheduleAccidentTests
         await AfterAsync(TimeSpan.FromDays(4));
         foreach (var day in (string[])["2026-01-02", "2026-01-04"])
         {
-            var slot = Assert.Single(Backfill.Slots(workflow, day, day, _time.GetUtcNow()));
+            var slot = Assert.Single(SlotRange.Of(workflow, day, day).Find(_time.GetUtcNow())!);
             var run = _api.Create(WorkflowRun.Resource, workflow.ToRunDocument(workflow.RunNameFor(slot), slot));
             await ConvergeAsync();
             _api.Delete(run.Key);
@@ -227,7 +226,7 @@ public sealed class ScheduleAccidentTests
         var workflow = Create(Workflow.Resource, $"schedule: '0 0 * * *', timeZone: America/Havana, {OneStep}",
             "annotations: {controlplane.dev/dst: once}").As<Workflow>();
         Assert.Equal([new DateTimeOffset(2026, 11, 1, 4, 0, 0, TimeSpan.Zero)],
-            Backfill.Slots(workflow, "2026-11-01", "2026-11-01", _time.GetUtcNow().AddYears(1)));
+            SlotRange.Of(workflow, "2026-11-01", "2026-11-01").Find(_time.GetUtcNow().AddYears(1))!);
     }
 
     [Fact]

@@ -7,7 +7,6 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
-using ControlPlane.Commands.Objects;
 using ControlPlane.Controllers.Jobs;
 using ControlPlane.Harness;
 
@@ -166,7 +165,7 @@ public sealed partial class WorkflowTests
         var workflow =
             Create(Workflow.Resource, $"schedule: '0 0 * * *', timeZone: Asia/Tokyo, suspend: true, {Graph}");
         Assert.Equal(["2025-12-30T15:00:00Z", "2025-12-31T15:00:00Z"],
-            Backfill.Slots(workflow.As<Workflow>(), "2025-12-31", "2026-02-01", Start).Select(Timestamps.Format));
+            SlotRange.Of(workflow.As<Workflow>(), "2025-12-31", "2026-02-01").Find(Start)!.Select(Timestamps.Format));
     }
 
     // Each item's output is the item. Jobs and pods are deleted before the reconcilers see them finish.
