@@ -40,7 +40,9 @@ internal sealed class PluginLoadContext(string directory) : AssemblyLoadContext(
     // A package's platform-specific files take precedence: the portable one is often a stub that throws.
     private string? Find(string assetType, params string[] names)
     {
+#pragma warning disable RS0030 // The plug-in runs in this process.
         var architecture = RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant();
+#pragma warning restore RS0030
         return new[] { RuntimeInformation.RuntimeIdentifier, $"linux-{architecture}", "linux", "unix" }
             .Select(platform => Path.Combine(directory, "runtimes", platform, assetType)).Where(Directory.Exists)
             .SelectMany(assets => Directory.GetDirectories(assets).Append(assets)).Append(directory)
