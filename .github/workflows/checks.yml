@@ -77,6 +77,32 @@ jobs:
             for part in $long; do echo "long $part"; done)
           echo "commands=$(jq --compact-output --null-input --raw-input '[inputs]' <<<"$commands")" >>"$GITHUB_OUTPUT"
 
+  # The assemblies are the same on every system, so these jobs compile nothing.
+  client:
+    needs: build
+    name: client on ${{ matrix.system }}
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [windows-2025, macos-15]
+    steps:
+      # The tests compare files byte for byte.
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-dotnet@v4
+        with:
+          global-json-file: global.json
+      - uses: actions/download-artifact@v4
+        with:
+          name: build
+          path: artifacts
+      - run: tar -xzf artifacts/build.tar.gz tests/ControlPlane.Tests/bin
+      - run: dotnet tests/ControlPlane.Tests/bin/Release/net10.0/ControlPlane.Tests.dll -trait System=Any
+
   part:
     needs: build
     name: ${{ matrix.command }}
