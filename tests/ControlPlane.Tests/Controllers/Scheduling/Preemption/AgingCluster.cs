@@ -1,6 +1,7 @@
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
 using ControlPlane.Scheduler.Preemption;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
@@ -16,7 +17,7 @@ internal enum Ghosts
 }
 
 /// <summary>A random cluster that ages through random events, and is checked whenever it is at rest.</summary>
-internal sealed class AgingCluster : IDisposable
+internal sealed partial class AgingCluster : IDisposable
 {
     public const string UnsatisfiableAffinity =
         "'affinity':{'podAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':"
@@ -42,13 +43,17 @@ internal sealed class AgingCluster : IDisposable
     private readonly HashSet<ResourceKey> _preemptors = [];
     private readonly List<(ResourceKey Pod, string Node)> _nominations = [];
     private readonly List<string> _log = [];
+    private readonly List<string> _decisions = [];
+    private readonly Dictionary<string, string> _lastDecisions = [];
 
     // The running pods at each rest, with and without their names.
     private readonly List<string> _rests = [];
     private readonly List<string> _placements = [];
 
-    public AgingCluster(int seed, Ghosts ghosts)
+    /// <param name="isMixed">Whether it also has time limits, whole gangs, submitters and StatefulSets.</param>
+    public AgingCluster(int seed, Ghosts ghosts, bool isMixed = false)
     {
+        _isMixed = isMixed;
         _ghosts = ghosts;
         _random = new(seed);
         _isIsolated = _random.Next(2) == 0;
@@ -56,6 +61,7 @@ internal sealed class AgingCluster : IDisposable
         if (seed % 3 != 0) _cluster.Enable("lasting-reservations");
         _oracle = new(_nodes) { PromotesBorrowers = seed % 3 == 1 };
         if (_oracle.PromotesBorrowers) _cluster.Enable("borrower-promotion");
+        if (isMixed) EnableMixedFeatures(seed);
         for (var count = _random.Next(2, 5); count > 0; count--) AddNode();
         for (var count = _random.Next(2, 6); count > 0; count--) AddQueue();
         if (ghosts != Ghosts.None) _queues.ForEach(AddGhosts);
@@ -92,9 +98,11 @@ internal sealed class AgingCluster : IDisposable
         for (var number = 0; number < EventCount; number++)
         {
             _cluster.Time.Advance(TimeSpan.FromSeconds(_random.Next(8) == 0 ? 400 : 31));
+            if (_isMixed) EndOverduePods();
             Happen(number);
             ReportIdleCapacity();
             await SettleAsync();
+            if (_isMixed) await SettleStatefulSetsAsync();
             CheckRest();
         }
     }
@@ -107,6 +115,9 @@ internal sealed class AgingCluster : IDisposable
         var isSame = _placements.Take(count).SequenceEqual(twin._placements.Take(count));
         Check(isSame, $"pods that can never start have changed rest {count}\n{twin.Log}\n\nWithout them:");
     }
+
+    /// <summary>Returns every change of a pod's node, nomination, reservation or message, step by step.</summary>
+    public string Decisions() => string.Join('\n', _decisions);
 
     public void Dispose() => _cluster.Dispose();
 
@@ -133,9 +144,11 @@ internal sealed class AgingCluster : IDisposable
         if (_random.Next(8) == 0) limit[2] = guarantee[2] ?? Pick(0, 1);
         var queue = new ModelQueue(
             $"q{_queues.Count}", parent, Pick(1, 1, 2, 3), Pick(0, 1, 1, 1, 1, 2), guarantee, limit);
+        if (_isMixed && _random.Next(3) == 0) queue = queue with { HasMaximum = true };
         _queues.Add(queue);
         var spec = $"'weight':{queue.Weight},'tier':'{Tiers[queue.Tier]}','guarantee':{{{Format(guarantee)}}},"
             + $"'limit':{{{Format(limit)}}}" + (parent is null ? "" : $",'parent':'{parent.Name}'");
+        if (queue.HasMaximum) spec += ",'runTime':{'max':'20m'}";
         _cluster.AddQueue(queue.Name, spec);
         _log.Add($"queue {queue.Name}: {spec}");
 
@@ -192,10 +205,18 @@ internal sealed class AgingCluster : IDisposable
             count = 1;
         }
 
+        if (_isMixed) app = Varied(app);
         if (_random.Next(8) == 0 && _protected.Add(name)) _cluster.Protect(app);
-        if (count is > 1 and < 5 && _random.Next(3) == 0) _cluster.AddGang(app, _gangSizes[name] = count);
+        if (count is > 1 and < 5 && _random.Next(_isMixed ? 2 : 3) == 0) AddGang(app, count);
         else _cluster.Add(app, count);
         _log.Add($"{count} of {app}, gang: {_gangSizes.ContainsKey(name)}, budget: {_protected.Contains(name)}");
+    }
+
+    private void AddGang(App app, int size)
+    {
+        _gangSizes[app.Name] = size;
+        if (_isMixed && _random.Next(2) == 0) _wholeGangs.Add(app.Name);
+        _cluster.AddGang(app, size, isWhole: _wholeGangs.Contains(app.Name));
     }
 
     private void EndPods()
@@ -228,6 +249,7 @@ internal sealed class AgingCluster : IDisposable
         {
             Check(step < 150, "preemption does not stop");
             await _cluster.StepAsync();
+            RecordDecisions();
             if (_cluster.Terminating is not [_, ..] victims) return;
             foreach (var victim in victims.Where((_, index) => index == 0 || _random.Next(2) == 0))
             {
@@ -236,6 +258,28 @@ internal sealed class AgingCluster : IDisposable
 
             if (step == leaderChangeStep) ChangeLeader();
         }
+    }
+
+    private void RecordDecisions()
+    {
+        _decisions.Add($"at {_cluster.Time.GetUtcNow():HH:mm:ss}");
+        var reserved = _cluster.State.Reserving.ToDictionary(pod => pod.Pod.Uid, pod => pod.NodeName);
+        foreach (var pod in _cluster.Pods)
+        {
+            var decision = DecisionOf(pod, reserved.GetValueOrDefault(pod.Metadata.Uid));
+            if (_lastDecisions.GetValueOrDefault(pod.Metadata.Uid) == decision) continue;
+            _lastDecisions[pod.Metadata.Uid] = decision;
+            _decisions.Add($"  {pod.Metadata.Name} {decision}");
+        }
+    }
+
+    private static string DecisionOf(Pod pod, string? reservedNode)
+    {
+        if (!pod.IsAlive) return "is deleted";
+        if (pod.IsBound) return $"{(Reclaiming.IsRevocable(pod) ? "borrows" : "runs")} on {pod.Spec.NodeName}";
+        if (reservedNode is not null) return $"reserves {reservedNode}: {SteppedCluster.MessageOf(pod)}";
+        if (pod.Status.NominatedNodeName is { } node) return $"is nominated on {node}";
+        return $"waits: {SteppedCluster.MessageOf(pod)}";
     }
 
     private ModelPod ModelOf(Pod pod, string? node)
@@ -253,20 +297,22 @@ internal sealed class AgingCluster : IDisposable
     private void OnWrite(string verb, ResourceKey key)
     {
         if (key.Resource != Pod.Resource || _cluster.Api.Find(key)?.As<Pod>() is not { IsAlive: true } pod) return;
-        if (verb == "delete") _victims.Add(pod);
+        var isStopped = pod.Status.Conditions.Find("DisruptionTarget")?.Reason == GangStop.MemberLost;
+        if (verb == "delete" && !isStopped) _victims.Add(pod);
         if (verb == "bind") _startedGangs.Add(_cluster.AppOf(pod).Name);
         if (verb != "patch status of" || pod.IsBound || _victims.Count == 0) return;
         _preemptors.Add(key);
         var victims = _victims.ConvertAll(victim => ModelOf(victim, victim.Spec.NodeName));
+        var companions = victims.Where((_, index) => IsCompanion(_victims[index])).ToList();
         _victims.Clear();
         _log.Add($"{key.Name} preempts {string.Join(' ', victims.Select(one => $"{one.Name}@{one.Node}"))}");
         Check(pod.Spec.PreemptionPolicy != "Never", $"{key.Name} has preempted against its policy");
         var rest = _cluster.Pods.Where(other => other.IsAlive && other.Metadata.Name != key.Name)
             .Select(other => ModelOf(other, other.IsBound ? other.Spec.NodeName : other.Status.NominatedNodeName))
             .Where(other => other.Node is not null).ToList();
-        foreach (var victim in victims.Where(victim => !victim.IsRevocable))
+        foreach (var victim in victims.Except(companions).Where(victim => !victim.IsRevocable))
         {
-            CheckVictim(ModelOf(pod, null), victim, [.. rest, .. victims], [.. rest, victim]);
+            CheckVictim(ModelOf(pod, null), victim, [.. rest, .. victims], [.. rest, .. companions, victim]);
         }
     }
 
@@ -285,6 +331,8 @@ internal sealed class AgingCluster : IDisposable
         Check(isOwn || !_oracle.IsGuaranteed(victim, pod.Queue, left), $"{what} within its guarantee");
         if (isOwn || isGuaranteed) return;
         Check(pod.Queue.Tier <= victim.Queue.Tier, $"{what} of a higher tier");
+        Check(pod.Queue.Tier < victim.Queue.Tier || pod.App.IsService || !victim.IsWithinMaximum,
+            $"{what} within its queue's maximum run time");
         Check(pod.Queue.Tier < victim.Queue.Tier || _oracle.IsAboveEqualPart(pod, victim, before, left),
             $"{what} within its equal part");
     }
@@ -306,6 +354,7 @@ internal sealed class AgingCluster : IDisposable
         _log.Add($"  at rest: {_rests[^1]}");
         var stranded = pods.Where(pod => !pod.IsAlive).Select(pod => ModelOf(pod, null)).ToList();
         CheckCapacity(held.FindAll(pod => !pod.IsReserved), stranded);
+        CheckWholeGangs();
         foreach (var pod in pods.Where(pod => !pod.IsBound))
         {
             Check(!_preemptors.Contains(SteppedCluster.KeyOf(pod)) || WasDisplaced(pod),
@@ -317,10 +366,13 @@ internal sealed class AgingCluster : IDisposable
         {
             var model = ModelOf(pod, null);
             var isGang = _gangSizes.TryGetValue(model.App.Name, out var size)
-                && !_startedGangs.Contains(model.App.Name);
+                && (!_startedGangs.Contains(model.App.Name) || RestartsAsWhole(model.App));
+            if (isGang && _cluster.Pending(model.App.Name).Count < size) continue;
             // A pod or gang may still preempt while it holds the reservation.
             var others = held.FindAll(other =>
                 !other.IsReserved || (isGang ? other.App != model.App : other.Name != model.Name));
+            // Batch work behind its own queue's reservation claims both, by a rule that is not modeled.
+            if (!model.App.IsService && others.Exists(one => one.IsReserved && one.Queue == model.Queue)) continue;
             if (ExceedsLimit(model, isGang ? size : 1, [.. others, .. stranded])) continue;
             var room = isGang ? FindRoomForGang(model, size, others)
                 : _oracle.FindRoom(model, others, victim => MayEvict(model, victim));
@@ -347,7 +399,8 @@ internal sealed class AgingCluster : IDisposable
         queue => queue.Limit.Max() is not null && queue.Contains(_queues.Find(one => one.Name == other.Namespace)));
 
     private bool MayEvict(ModelPod pod, ModelPod victim) =>
-        pod.App.PriorityClass != "polite" && !_protected.Contains(victim.App.Name);
+        pod.App.PriorityClass != "polite" && !_protected.Contains(victim.App.Name)
+        && !_wholeGangs.Contains(victim.App.Name);
 
     // Counts only the victims that a gang outranks whatever else it takes.
     private string? FindRoomForGang(ModelPod pod, int size, List<ModelPod> held)

@@ -11,9 +11,12 @@ public sealed partial class AgingClusterTests(ITestOutputHelper output)
     // With the default seed, a gang that can never start is ahead of a guaranteed pod.
     [InlineData(10_112, 1)]
     [InlineData(5, 210, Explicit = true, Traits = ["Speed", "Slow"])]
+    [InlineData(0, 4, true)]
+    [InlineData(4, 60, true, Explicit = true, Traits = ["Speed", "Slow"])]
     [Trait("FeatureOff", "lasting-reservations")]
     [Trait("FeatureOff", "borrower-promotion")]
-    public async Task At_rest_every_pod_that_may_preempt_runs_and_no_victim_was_protected(int first, int count)
+    public async Task At_rest_every_pod_that_may_preempt_runs_and_no_victim_was_protected(
+        int first, int count, bool isMixed = false)
     {
         var failures = new List<string>();
         var cycledCount = 0;
@@ -22,8 +25,8 @@ public sealed partial class AgingClusterTests(ITestOutputHelper output)
         for (var number = first; number < first + count; number++)
         {
             var seed = ((int)PropertyTest.Seed * 10_000) + number;
-            var hasTwin = number % 8 == 0;
-            using var cluster = new AgingCluster(seed, hasTwin ? Ghosts.Deleted : Ghosts.None);
+            var hasTwin = number % 8 == 0 && !isMixed;
+            using var cluster = new AgingCluster(seed, hasTwin ? Ghosts.Deleted : Ghosts.None, isMixed);
             try
             {
                 await cluster.RunAsync();
@@ -48,5 +51,31 @@ public sealed partial class AgingClusterTests(ITestOutputHelper output)
         Assert.InRange(victimCount, count, int.MaxValue);
         Assert.InRange(cycledCount, 0, Math.Max(1, count / 100));
         Assert.InRange(displacedCount, 0, Math.Max(1, count / 20));
+    }
+
+    /// <summary>
+    /// To compare two commits, set <c>AGING_DECISIONS</c> to a directory, which gets a file for each seed, and
+    /// <c>AGING_SEEDS</c> to their number.
+    /// </summary>
+    [Fact]
+    public async Task A_seed_determines_every_decision()
+    {
+        Assert.Equal(await DecisionsOfAsync(1), await DecisionsOfAsync(1));
+        if (Environment.GetEnvironmentVariable("AGING_DECISIONS") is not { } directory) return;
+        Directory.CreateDirectory(directory);
+        var count = int.Parse(Environment.GetEnvironmentVariable("AGING_SEEDS") ?? "100");
+        for (var number = 0; number < count; number++)
+        {
+            var path = Path.Combine(directory, $"{PropertyTest.Seed}-{number:d4}.txt");
+            File.WriteAllText(path, await DecisionsOfAsync(number));
+        }
+    }
+
+    // A failed check is a decision too, so that one seed does not end a recording.
+    private static async Task<string> DecisionsOfAsync(int number)
+    {
+        using var cluster = new AgingCluster(((int)PropertyTest.Seed * 10_000) + number, Ghosts.None, number % 5 > 0);
+        var failure = await Record.ExceptionAsync(cluster.RunAsync);
+        return cluster.Decisions() + (failure is null ? "" : $"\nfailed: {failure.Message}\n{cluster.Log}");
     }
 }

@@ -3,6 +3,9 @@ namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 /// <summary>Amounts are indexed as CPUs, GiB and GPUs. Null means that a resource is not named.</summary>
 internal sealed record ModelQueue(string Name, ModelQueue? Parent, int Weight, int Tier, int?[] Guarantee, int?[] Limit)
 {
+    /// <summary>Whether it sets a maximum run time.</summary>
+    public bool HasMaximum { get; init; }
+
     /// <summary>This queue and its ancestors.</summary>
     public IReadOnlyList<ModelQueue> Path => [this, .. Parent?.Path ?? []];
 
@@ -26,6 +29,9 @@ internal sealed record ModelPod(string Name, App App, ModelQueue Queue, int Prio
     public bool IsRevocable { get; init; }
 
     public bool IsReserved { get; init; }
+
+    /// <summary>Whether batch work must wait for its time limit, rather than take it for a share.</summary>
+    public bool IsWithinMaximum => !App.IsService && !IsRevocable && Queue.Path.Any(queue => queue.HasMaximum);
 }
 
 /// <summary>The preemption rule by brute force. It shares no code with the scheduler.</summary>
@@ -121,6 +127,8 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
         var rest = left.FindAll(other => !ReferenceEquals(other, victim));
         if (FillsOf(victim, pod.Queue, rest).Any(fill => fill < 1 - Rounding)) return false;
         if (pod.Queue.Tier != victim.Queue.Tier) return pod.Queue.Tier < victim.Queue.Tier;
+        // A gang that has waited keeps its turn too, by a rule that is not modeled.
+        if (!pod.App.IsService && !victim.App.IsService && (victim.IsWithinMaximum || victim.App.IsGang)) return false;
         var parent = pod.Queue.Path.FirstOrDefault(queue => queue.Contains(victim.Queue));
         var kept = ShareOf(SideOf(victim, parent), rest);
         return kept >= ShareOf(SideOf(pod, parent), [.. before, pod]) - Rounding

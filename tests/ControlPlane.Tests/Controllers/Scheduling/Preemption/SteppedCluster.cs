@@ -41,6 +41,11 @@ internal sealed record App(string Name, string Namespace, int Cpu = 1, int Memor
 
     public string OwnerKind { get; init; } = "ReplicaSet";
 
+    /// <summary>The user who is recorded as having submitted its pods, or null.</summary>
+    public string? Submitter { get; init; }
+
+    public bool IsService => !More.Contains("'restartPolicy':'Never'", StringComparison.Ordinal);
+
     /// <summary>Further fields of the pod's spec.</summary>
     public string More { get; init; } = "";
 
@@ -56,7 +61,8 @@ internal sealed record App(string Name, string Namespace, int Cpu = 1, int Memor
         if (More.Length > 0) spec += $",{More}";
         var owners = !IsOwned ? "" : $",'ownerReferences':[{{'apiVersion':'apps/v1','kind':'{OwnerKind}',"
             + $"'name':'{Name}','uid':'{Name}','controller':true}}]";
-        return Given.Parse($"{{'metadata':{{'name':'{name}','namespace':'{Namespace}',"
+        var annotations = Submitter is null ? "" : $"'annotations':{{'{Queue.SubmitterAnnotation}':'{Submitter}'}},";
+        return Given.Parse($"{{'metadata':{{'name':'{name}','namespace':'{Namespace}',{annotations}"
             + $"'labels':{{'app':'{Name}'}}{owners}}},'spec':{{{spec}}}}}");
     }
 }

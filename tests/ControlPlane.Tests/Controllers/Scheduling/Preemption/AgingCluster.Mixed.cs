@@ -1,0 +1,75 @@
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
+
+// What a mixed cluster adds: time limits, whole gangs, submitters and StatefulSets.
+internal sealed partial class AgingCluster
+{
+    private readonly bool _isMixed;
+    private readonly HashSet<string> _wholeGangs = [];
+    private bool _keepsGangsWhole;
+
+    private static bool IsCompanion(Pod victim) =>
+        victim.Status.Conditions.Find(GangStop.Condition)?.Reason == GangStop.MemberLost;
+
+    private void EnableMixedFeatures(int seed)
+    {
+        _keepsGangsWhole = seed % 4 != 1;
+        if (_keepsGangsWhole) _cluster.Enable("whole-gangs");
+        for (var level = 6; level <= 8; level++) _cluster.Enable($"version-level-{level}");
+    }
+
+    private App Varied(App app)
+    {
+        var choice = _random.Next(5);
+        if (choice == 0) return app;
+        if (choice == 1) return app with { IsOwned = true, OwnerKind = "StatefulSet" };
+        var deadline = Pick<int?>(null, 60, 200, 900) is { } seconds ? $",'activeDeadlineSeconds':{seconds}" : "";
+        return app with { More = $"'restartPolicy':'Never'{deadline}", Submitter = Pick("ann", "bob", "eve") };
+    }
+
+    // The agents' part.
+    private void EndOverduePods()
+    {
+        foreach (var pod in _cluster.Pods.Where(pod => pod is { IsBound: true, IsAlive: true }))
+        {
+            var age = _cluster.Time.GetUtcNow() - pod.Status.Conditions.Find("PodScheduled")!.LastTransitionTime;
+            if (!(age?.TotalSeconds >= pod.Spec.ActiveDeadlineSeconds)) continue;
+            _cluster.Remove(pod);
+            _log.Add($"{pod.Metadata.Name} reaches its limit");
+        }
+    }
+
+    /// <summary>Sometimes restarts a StatefulSet's pod, and lets the capacity of deleted ones expire.</summary>
+    private async Task SettleStatefulSetsAsync()
+    {
+        var members = _cluster.Pods.Where(pod => pod is { IsBound: true, IsAlive: true })
+            .Where(pod => _cluster.AppOf(pod) is { OwnerKind: "StatefulSet", IsGang: false }).ToList();
+        if (members.Count > 0 && _random.Next(3) == 0)
+        {
+            var member = Pick<Pod>(members);
+            _log.Add($"{member.Metadata.Name} restarts");
+            _cluster.Remove(member);
+            await SettleAsync();
+            _cluster.Api.Create(Pod.Resource, _cluster.AppOf(member).PodDocument(member.Metadata.Name));
+            await SettleAsync();
+        }
+
+        _cluster.Time.Advance(TimeSpan.FromSeconds(16));
+        ReportIdleCapacity();
+        await SettleAsync();
+        _cluster.WriteQueueStatuses();
+    }
+
+    private bool RestartsAsWhole(App app) => _keepsGangsWhole && _wholeGangs.Contains(app.Name);
+
+    private void CheckWholeGangs()
+    {
+        foreach (var name in _wholeGangs.Where(_ => _keepsGangsWhole))
+        {
+            var count = _cluster.Running(name).Count;
+            Check(count == 0 || count == _gangSizes[name], $"gang {name} runs {count} of {_gangSizes[name]} pods");
+        }
+    }
+}
