@@ -60,7 +60,7 @@ internal static class ManifestPlanner
         }
 
         existing = [.. existing.OrderBy(item => PlacementPlanner.Kinds.IndexOf(item.Resource))];
-        var placements = PlacementPlanner.Plan(existing, [.. wanted.SelectMany(one => one.Pods)])
+        var placements = PlacementPlanner.Plan(existing, [.. wanted.SelectMany(one => one.Pods)], DateTimeOffset.UtcNow)
             .ToDictionary(pod => pod.Pod.Uid);
         return wanted.ConvertAll(one => new ObjectPlan(
             one.Key, one.StayingCount, one.Pods.ConvertAll(pod => placements[pod.Uid])));

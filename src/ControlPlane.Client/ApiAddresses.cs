@@ -21,12 +21,8 @@ public static class ApiAddresses
     /// <summary>Reads a stored cluster IP, which keeps the meaning that it had when it was allocated.</summary>
     public static IPAddress? ClusterIP(string? text) => Convert(NetworkAddress.ReadLegacyIpv4(text));
 
-    /// <summary>
-    /// Reads a port's <c>hostIP</c>, which is not validated. A short form such as <c>127.1</c> is accepted, because
-    /// null opens the port on all addresses.
-    /// </summary>
-    public static IPAddress? HostIP(string? text) =>
-        Convert(NetworkAddress.Read(text) ?? NetworkAddress.ReadLegacyIpv4(text));
+    /// <inheritdoc cref="NetworkAddress.ReadHostIP"/>
+    public static IPAddress? HostIP(string? text) => Convert(NetworkAddress.ReadHostIP(text));
 
     /// <summary>Reads a CIDR. Host bits and surrounding spaces are ignored, as in Kubernetes.</summary>
     public static IPNetwork? Range(string? text) =>

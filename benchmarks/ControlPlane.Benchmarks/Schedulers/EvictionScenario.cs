@@ -1,6 +1,6 @@
 using System.Diagnostics;
-using ControlPlane.Controllers.Scheduling.Preemption;
 using ControlPlane.Harness;
+using ControlPlane.Scheduling.Preemption;
 using static ControlPlane.Benchmarks.Schedulers.SampleCluster;
 
 namespace ControlPlane.Benchmarks.Schedulers;
@@ -29,7 +29,7 @@ internal static class EvictionScenario
             for (var pod = 0; pod < podCount; pod++) state.Apply(new(null, NewPod($"high-{pod}", cores, 1, "")));
             state.Refresh();
             state.Place(1000);
-            var chooser = new VictimSelector(TimeProvider.System);
+            var chooser = new VictimSelector();
             var start = Stopwatch.GetTimestamp();
             var count = 0;
             var victimCount = 0;

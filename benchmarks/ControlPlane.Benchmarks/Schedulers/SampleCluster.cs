@@ -3,7 +3,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 

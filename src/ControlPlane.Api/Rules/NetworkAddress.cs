@@ -66,6 +66,12 @@ public readonly record struct NetworkAddress(UInt128 Value, int BitCount)
         return new((UInt128)value, 32);
     }
 
+    /// <summary>
+    /// Reads a port's <c>hostIP</c>, which is not validated. A short form such as <c>127.1</c> is accepted, because
+    /// null opens the port on all addresses.
+    /// </summary>
+    internal static NetworkAddress? ReadHostIP(string? text) => Read(text) ?? ReadLegacyIpv4(text);
+
     /// <summary>Returns the canonical form (RFC 5952): lowercase, with "::" for the longest run of zeros.</summary>
     public string ToText()
     {

@@ -5,9 +5,9 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Controllers.Ownership;
 using ControlPlane.Controllers.Pods;
-using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Controllers.DaemonSets;
 

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Controllers.PersistentVolumes;
 

@@ -78,6 +78,10 @@ public static class VolumeDocument
     public static JsonObject ExpandPatch(PersistentVolumeClaim claim) =>
         new() { ["spec"] = new JsonObject { ["capacity"] = SizeOf(claim) } };
 
+    /// <summary>Returns whether an external provisioner created a volume, and so deletes it once released.</summary>
+    internal static bool HasExternalDeleter(PersistentVolume volume) =>
+        volume.Metadata.Annotations?.GetValueOrDefault(ProvisionedBy) is not (null or "" or StorageClass.Local);
+
     private static JsonObject SizeOf(PersistentVolumeClaim claim) =>
         new() { ["storage"] = claim.Spec.Resources.Requests?.GetValueOrDefault("storage") ?? "0" };
 

@@ -78,7 +78,7 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
         volume.LocalNode is null && claim?.Spec.VolumeName is { Length: > 0 } bound && bound != volume.Metadata.Name;
 
     private static bool IsReclaimedIfSurplus(PersistentVolume volume) =>
-        VolumeFit.HasExternalDeleter(volume) && volume.Spec.PersistentVolumeReclaimPolicy == "Delete";
+        VolumeDocument.HasExternalDeleter(volume) && volume.Spec.PersistentVolumeReclaimPolicy == "Delete";
 
     private static string PhaseOf(PersistentVolume volume, PersistentVolumeClaim? claim)
     {
@@ -91,7 +91,7 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
 
     // The object of a CSI driver's volume is the only record of its storage, so only its provisioner deletes it.
     private static bool IsDeletedHere(PersistentVolume volume) => volume.Spec.PersistentVolumeReclaimPolicy == "Delete"
-        && volume.DriverSource is null && !VolumeFit.HasExternalDeleter(volume);
+        && volume.DriverSource is null && !VolumeDocument.HasExternalDeleter(volume);
 
     // Removing a claim's finalizers by hand deletes it under its pods.
     private static bool IsStillMounted(PersistentVolume volume, World world)

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Planning;
 
@@ -20,19 +21,14 @@ public static class DrainPlanner
 
     /// <summary>Returns the predicted placement of each pod that a drain of the node would move.</summary>
     public static async Task<IReadOnlyList<PlannedPod>> PlanAsync(
-        IResourceClient client, string node, CancellationToken cancellationToken)
+        IResourceClient client, string node, DateTimeOffset now, CancellationToken cancellationToken)
     {
-        var staying = new List<ResourceObject>();
-        var moved = new List<ResourceObject>();
-        foreach (var item in await PlacementPlanner.ReadAsync(client, cancellationToken))
-        {
-            if (item.Resource.Kind == Node.Resource.Kind && item.Name == node) staying.Add(Cordoned(item));
-            else if (item.Resource.Kind == Pod.Resource.Kind
-                && IsOn(item.As<Pod>(), node)) moved.Add(ReplacementFor(item));
-            else staying.Add(item);
-        }
-
-        return PlacementPlanner.Plan(staying, moved);
+        var stored = await PlacementPlanner.ReadAsync(client, cancellationToken);
+        var cluster = stored.ConvertAll(
+            item => item.Resource.Kind == Node.Resource.Kind && item.Name == node ? Cordoned(item) : item);
+        var moves = cluster.Where(item => item.Resource.Kind == Pod.Resource.Kind && IsOn(item.As<Pod>(), node))
+            .Select(pod => new ClusterChange(pod, ReplacementFor(pod)));
+        return PlacementPlanner.Plan(cluster, [.. moves], now, ReplacementFor);
     }
 
     private static bool IsOn(Pod pod, string node) => pod.Spec.NodeName == node && IsMoved(pod);

@@ -18,7 +18,8 @@ public static class GangAdvice
     {
         var uids = gang.Select(pod => pod.Metadata.Uid).ToHashSet();
         var others = cluster.Where(item => item.Resource != Pod.Resource || item.As<Pod>().IsBound).ToList();
-        var plan = PlacementPlanner.Plan(others, [.. cluster.Where(item => uids.Contains(item.Uid)).Select(Ungrouped)]);
+        var singles = cluster.Where(item => uids.Contains(item.Uid)).Select(Ungrouped).ToList();
+        var plan = PlacementPlanner.Plan(others, singles, DateTimeOffset.UtcNow);
         var total = gang.SelectMany(pod => PodTotals.Requests(pod.Spec))
             .GroupBy(request => request.Key, request => request.Value)
             .Select(amounts => $"{amounts.Key} {amounts.Aggregate((sum, amount) => sum + amount)}").ToList();

@@ -11,11 +11,9 @@ using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.Constraints;
-using ControlPlane.Controllers.Scheduling.Preemption;
-using ControlPlane.Controllers.Scheduling.State;
-using ControlPlane.Controllers.Scheduling.Status;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling;
+using ControlPlane.Scheduling.Constraints;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Planning;
 
@@ -29,9 +27,6 @@ public sealed record PlannedPod(
 /// <summary>Runs the scheduler in dry-run mode.</summary>
 public static class PlacementPlanner
 {
-    // The same limit as one scheduling round.
-    private const int PlacementsMax = 1000;
-
     /// <summary>The kinds that the scheduler reads, in the order in which they must be applied.</summary>
     public static ImmutableArray<ResourceDescriptor> Kinds =>
     [
@@ -79,39 +74,31 @@ public static class PlacementPlanner
     /// One result per pod, in order. Pods that are already pending compete in their normal queue order.
     /// </returns>
     public static IReadOnlyList<PlannedPod> Plan(
-        IReadOnlyCollection<ResourceObject> cluster, IReadOnlyList<ResourceObject> wanted)
+        IReadOnlyCollection<ResourceObject> cluster, IReadOnlyList<ResourceObject> wanted, DateTimeOffset now) =>
+        Plan(cluster, [.. wanted.Select(ClusterChange.Added)], now, replacementOf: null);
+
+    /// <param name="wanted">Each adds a pod, or replaces one of the cluster.</param>
+    /// <param name="replacementOf">See <see cref="SchedulingPreview.ReplacementOf"/>.</param>
+    internal static IReadOnlyList<PlannedPod> Plan(IReadOnlyCollection<ResourceObject> cluster,
+        List<ClusterChange> wanted, DateTimeOffset now, Func<ResourceObject, ResourceObject>? replacementOf)
     {
         var byKey = cluster.ToDictionary(item => item.Key);
         var byKind = cluster.ToLookup(item => item.Resource.Kind);
         var state = new ClusterState(new(
             (resource, @namespace, name) => byKey.GetValueOrDefault(new(resource, @namespace, name)),
             resource => byKind[resource.Kind]));
-        foreach (var item in cluster.Concat(wanted.Select(WithoutStartOrder))) state.Apply(new(null, item));
-        state.Refresh();
-        var places = new Dictionary<string, PlannedPod>();
-        while (state.Place(PlacementsMax) is { Count: > 0 } placed)
-        {
-            foreach (var pod in placed) places[pod.Pod.Uid] = new(pod.Pod, pod.NodeName, [], "");
-        }
+        var preview = new SchedulingPreview(state, now) { ReplacementOf = replacementOf };
+        var changes = wanted.Select(change => change with { New = WithoutStartOrder(change.Latest) });
+        preview.Run(cluster.Select(ClusterChange.Added).Concat(changes));
+        return wanted.ConvertAll(change => OutcomeOf(change.Latest));
 
-        var chooser = new VictimSelector(new FrozenTime());
-        do
+        PlannedPod OutcomeOf(ResourceObject item)
         {
-            foreach (var (pod, _, victims) in chooser.Choose(state))
-            {
-                places[pod.Pod.Uid] = new(pod.Pod, pod.NodeName, [.. victims.Select(victim => victim.Pod.Key)], "");
-            }
+            // The scheduler ignores pods that are gated or use another scheduler.
+            if (state.Find(item.Uid) is not { } pod) return Unmanaged(item);
+            if (preview.ReasonOf(pod) is { } reason) return new(pod.Pod, null, [], reason.ToString());
+            return new(pod.Pod, pod.NodeName, [.. preview.VictimsOf(pod).Select(victim => victim.Pod.Key)], "");
         }
-        while (chooser.HasMore);
-
-        var explanations = new Dictionary<PodClass, FitDiagnosis>();
-        foreach (var pod in state.Waiting)
-        {
-            places[pod.Pod.Uid] = new(pod.Pod, null, [], PendingReason.Of(state, pod, explanations).ToString());
-        }
-
-        // The scheduler ignores pods that are gated, use another scheduler or already have a node.
-        return [.. wanted.Select(pod => places.GetValueOrDefault(pod.Uid) ?? Unmanaged(pod))];
     }
 
     // That gate only delays a pod, and the plan shows where it runs afterward.
@@ -131,11 +118,5 @@ public static class PlacementPlanner
             : new(item, null, [], pod.Spec.SchedulingGates.IsEmpty
                 ? $"It uses the scheduler \"{pod.Spec.SchedulerName}\", which is not part of this server."
                 : "It is blocked until its scheduling gates are removed.");
-    }
-
-    // A plan covers a single instant, so failed searches are never retried.
-    private sealed class FrozenTime : TimeProvider
-    {
-        public override long GetTimestamp() => 0;
     }
 }

@@ -7,8 +7,8 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.DaemonSets;
-using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Controllers.StatefulSets;
+using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Controllers.Planning;
 

@@ -2,22 +2,21 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling.Preemption;
-using ControlPlane.Controllers.Scheduling.State;
-using ControlPlane.Controllers.Scheduling.Status;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling;
+using ControlPlane.Scheduling.State;
+using ControlPlane.Scheduling.Status;
 
 namespace ControlPlane.Controllers.Scheduling;
 
 /// <summary>
-/// Finds the object that makes a scheduling round throw. A round handles all pods at once, so its exception does not
-/// identify one. The search replays the round on scratch states, without writes, and bisects the objects.
+/// Finds the object that makes a scheduling pass throw. A pass handles all pods at once, so its exception does not
+/// identify one. The search previews the passes on scratch states, and bisects the objects.
 /// </summary>
 /// <param name="newState">Creates an empty state.</param>
-internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider time)
+internal sealed class FailureSearch(Func<ClusterState> newState, DateTimeOffset now)
 {
     /// <summary>
-    /// Returns the first object whose addition makes the round fail, and its pending siblings, which have the same
+    /// Returns the first object whose addition makes a pass fail, and its pending siblings, which have the same
     /// template. Returns an empty list if the failure cannot be reproduced.
     /// </summary>
     /// <param name="objects">The objects, in the order in which the scheduler applies them.</param>
@@ -47,17 +46,9 @@ internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider ti
         try
         {
             var state = newState();
-            foreach (var item in objects) state.Apply(new(null, item));
-            state.Refresh();
-            while (state.Place(SchedulingLoop.BindingsMax) is not null) state.Refresh();
-            var chooser = new VictimSelector(time);
-            chooser.Choose(state);
-            new CapacityReservation(time).Update(state);
-            chooser.ChooseForFrameworks(state);
-            chooser.ChooseRevocable(state);
-            var explanations = new Dictionary<PodClass, FitDiagnosis>();
-            var obstacles = new ObstacleMessages(state);
-            foreach (var pod in state.Waiting) PendingReason.Of(state, pod, explanations, obstacles);
+            var preview = new SchedulingPreview(state, now);
+            preview.Run(objects.Select(ClusterChange.Added));
+            foreach (var pod in state.Waiting.Concat(state.Reserving)) preview.ReasonOf(pod);
             QueueStatuses.Of(state);
             FrameworkStatuses.Of(state);
             return false;

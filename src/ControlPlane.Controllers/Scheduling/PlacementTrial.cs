@@ -5,10 +5,10 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.Constraints;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Kernels;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.Constraints;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling;
 

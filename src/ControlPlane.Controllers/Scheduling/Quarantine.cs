@@ -2,8 +2,8 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Platform;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling;
 

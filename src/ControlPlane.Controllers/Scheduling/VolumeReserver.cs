@@ -10,9 +10,9 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling.Constraints;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Kernels;
+using ControlPlane.Scheduling.Constraints;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling;
 

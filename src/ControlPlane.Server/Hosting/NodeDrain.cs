@@ -19,7 +19,7 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
     public async Task<string> PlanAsync(string node, CancellationToken cancellationToken)
     {
         var text = new StringBuilder();
-        var plan = await DrainPlanner.PlanAsync(client, node, cancellationToken);
+        var plan = await DrainPlanner.PlanAsync(client, node, DateTimeOffset.UtcNow, cancellationToken);
         var placed = plan.Where(pod => pod.NodeName is not null).ToList();
         text.Append(placed.Count switch
         {

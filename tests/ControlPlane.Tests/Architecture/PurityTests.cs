@@ -38,7 +38,7 @@ public sealed class PurityTests
         "System.Threading.CancellationToken", "System.IO.Stream",
     ];
 
-    public static TheoryData<string> PureProjects() => ["Raft", "Store", "Scheduler", "Api"];
+    public static TheoryData<string> PureProjects() => ["Raft", "Store", "Scheduler", "Scheduling", "Api"];
 
     [Theory]
     [MemberData(nameof(PureProjects))]

@@ -5,10 +5,10 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Client;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Platform;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling.Accounting;
 

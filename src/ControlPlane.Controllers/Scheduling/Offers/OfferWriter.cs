@@ -5,9 +5,9 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling.Constraints;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduling.Constraints;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling.Offers;
 

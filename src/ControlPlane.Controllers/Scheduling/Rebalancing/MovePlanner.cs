@@ -1,8 +1,8 @@
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Kernels;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling.Rebalancing;
 

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Client.Informers;
-using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Controllers.Scheduling.Rebalancing;
 

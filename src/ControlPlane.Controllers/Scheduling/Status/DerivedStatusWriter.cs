@@ -3,7 +3,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Errors;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
 

@@ -5,7 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Client;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
 

@@ -1,9 +1,10 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.Metrics;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.State;
+using ControlPlane.Scheduling.Status;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
 

@@ -6,9 +6,10 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Platform;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.State;
+using ControlPlane.Scheduling.Status;
 
 namespace ControlPlane.Controllers.Scheduling.Status;
 

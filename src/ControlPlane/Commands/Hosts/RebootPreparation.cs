@@ -39,7 +39,7 @@ internal sealed class RebootPreparation(string name, Cluster cluster, Terminal t
         try
         {
             await WaitAsync(() => TryMarkAsync(stop), stop);
-            var placed = await DrainPlanner.PlanAsync(Client, name, stop);
+            var placed = await DrainPlanner.PlanAsync(Client, name, DateTimeOffset.UtcNow, stop);
             var fitting = placed.Where(one => one.NodeName is not null && one.Victims.IsEmpty)
                 .Select(one => (one.Pod.Namespace, one.Pod.Name)).ToHashSet();
             await WaitAsync(() => MovePodsAsync(fitting, stop), stop);

@@ -2,8 +2,8 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.EphemeralVolumes;
-using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Scheduling.Constraints;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.InMemory;
 

@@ -79,7 +79,7 @@ public sealed class PlacementPlannerTests
                 + "'spec':{'nodeName':'n1','containers':[{'name':'c','image':'i','resources':{'requests':{'cpu':'" + cpu + "'}}}]}}"));
         }
 
-        var plan = await DrainPlanner.PlanAsync(api, "n1", CancellationToken.None);
+        var plan = await DrainPlanner.PlanAsync(api, "n1", default, CancellationToken.None);
         Assert.Equal(["large waits", "small on n2"], plan.Select(Text).Order());
         Assert.StartsWith("0/2 nodes are available: 1 Insufficient cpu, 1 node(s) were unschedulable.",
             plan.Single(pod => pod.NodeName is null).Reason);
@@ -134,7 +134,7 @@ public sealed class PlacementPlannerTests
     private const string Template = "'template':{'metadata':{'labels':{'a':'b'}},'spec':{'containers':[{'name':'c'}]}}";
 
     private static IReadOnlyList<PlannedPod> Plan(IEnumerable<ResourceObject> cluster, params ResourceObject[] wanted) =>
-        PlacementPlanner.Plan([Given.Namespace("ns"), .. cluster], wanted);
+        PlacementPlanner.Plan([Given.Namespace("ns"), .. cluster], wanted, default);
 
     private static string Text(PlannedPod pod) => pod.NodeName is { } node ? $"{pod.Pod.Name} on {node}" : $"{pod.Pod.Name} waits";
 

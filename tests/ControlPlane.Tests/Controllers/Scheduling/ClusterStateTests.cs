@@ -1,8 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Scheduling.Constraints;
 using CsCheck;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;

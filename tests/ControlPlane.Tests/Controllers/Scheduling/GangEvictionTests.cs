@@ -1,7 +1,6 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.Preemption;
-using ControlPlane.Controllers.Scheduling.State;
-using Microsoft.Extensions.Time.Testing;
+using ControlPlane.Scheduling.Preemption;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 
@@ -64,7 +63,7 @@ public sealed class GangEvictionTests
     {
         _state.Refresh();
         Assert.Empty(_state.Place(100) ?? []);
-        var chosen = new VictimSelector(new FakeTimeProvider()).Choose(_state);
+        var chosen = new VictimSelector().Choose(_state);
         return string.Join(' ', chosen.SelectMany(freed => freed.Victims).Select(pod => pod.Pod.Name).Order());
     }
 

@@ -1,20 +1,18 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.Preemption;
-using ControlPlane.Controllers.Scheduling.State;
-using ControlPlane.Controllers.Scheduling.Status;
-using Microsoft.Extensions.Time.Testing;
+using ControlPlane.Scheduling.Preemption;
+using ControlPlane.Scheduling.State;
+using ControlPlane.Scheduling.Status;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 
 public sealed class GangTests
 {
-    private readonly FakeTimeProvider _time = new();
     private readonly ClusterState _state = new();
     private readonly CapacityReservation _reservation;
 
     public GangTests()
     {
-        _reservation = new(_time);
+        _reservation = new();
         Add(Given.Namespace("ns"));
     }
 
@@ -108,7 +106,7 @@ public sealed class GangTests
         Assert.Equal(2, ReservedCount("g"));
         Add(Given.Pod("small", Given.Requesting("1")));
         Assert.Equal("", PlaceAll());
-        _time.Advance(CapacityReservation.ReservationTimeout);
+        _state.Uptime += CapacityReservation.ReservationTimeout;
         Assert.True(UpdateReservation());
         Assert.Equal("small", PlaceAll());
         Assert.True(UpdateReservation());
@@ -125,7 +123,7 @@ public sealed class GangTests
         Assert.True(UpdateReservation());
         Add(Given.Pod("high", Given.Requesting("3", "'priority':1")));
         Assert.Equal("", PlaceAll());
-        Assert.Empty(Assert.Single(new VictimSelector(_time).Choose(_state)).Victims);
+        Assert.Empty(Assert.Single(new VictimSelector().Choose(_state)).Victims);
         Assert.Equal(["high"], _state.PromoteNominated().Select(pod => pod.Pod.Name));
     }
 
@@ -204,7 +202,7 @@ public sealed class GangTests
         {
             new Random(seed).Shuffle(items);
             var state = new ClusterState();
-            var shim = new CapacityReservation(_time);
+            var shim = new CapacityReservation();
             var running = new List<ScheduledPod>();
             foreach (var item in items.Prepend(Given.Namespace("ns")))
             {

@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.Client.Informers;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 
@@ -78,11 +78,11 @@ internal static class Given
     public static string Requesting(string cpu, string more = "") =>
         $"{{'containers':[{{'name':'c','image':'i','resources':{{'requests':{{'cpu':'{cpu}'}}}}}}]{(more.Length == 0 ? "" : ",")}{more}}}";
 
-    public static CacheChange Added(ResourceObject item) => new(null, item);
+    public static ClusterChange Added(ResourceObject item) => new(null, item);
 
-    public static CacheChange Changed(ResourceObject old, ResourceObject item) => new(old, item);
+    public static ClusterChange Changed(ResourceObject old, ResourceObject item) => new(old, item);
 
-    public static CacheChange Deleted(ResourceObject item) => new(item, null);
+    public static ClusterChange Deleted(ResourceObject item) => new(item, null);
 
     public static JsonObject Parse(string json) => (JsonObject)JsonNode.Parse(json.Replace('\'', '"'))!;
 

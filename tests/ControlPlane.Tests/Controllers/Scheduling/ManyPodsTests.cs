@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Controllers.Scheduling.State;
-using ControlPlane.Controllers.Scheduling.Status;
+using ControlPlane.Scheduling.State;
+using ControlPlane.Scheduling.Status;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduling.State;
 using ControlPlane.Tests.Agent.Runtimes;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 

@@ -1,7 +1,7 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.State;
-using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.State;
+using ControlPlane.Scheduling.Status;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 

@@ -1,5 +1,5 @@
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 

@@ -3,9 +3,9 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.Constraints;
-using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.Constraints;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 

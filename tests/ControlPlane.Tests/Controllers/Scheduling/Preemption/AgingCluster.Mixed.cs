@@ -10,6 +10,9 @@ internal sealed partial class AgingCluster
     private readonly HashSet<string> _wholeGangs = [];
     private bool _keepsGangsWhole;
 
+    /// <summary>Whether each rest is compared with <c>plan</c>.</summary>
+    public bool ChecksPlan { get; init; }
+
     private static bool IsCompanion(Pod victim) =>
         victim.Status.Conditions.Find(GangStop.Condition)?.Reason == GangStop.MemberLost;
 
@@ -60,6 +63,32 @@ internal sealed partial class AgingCluster
         ReportIdleCapacity();
         await SettleAsync();
         _cluster.WriteQueueStatuses();
+    }
+
+    /// <summary>Checks that <c>plan</c> predicts what a new leader does with one more app.</summary>
+    public async Task CheckPlanAsync()
+    {
+        AddApp("probe");
+        var plan = _cluster.Plan();
+        _cluster.Api.Reject = (_, _) => null;
+        _cluster.ChangeLeader();
+        await _cluster.StepAsync();
+        foreach (var planned in plan)
+        {
+            var pod = _cluster.Api.Find(planned.Pod.Key)?.As<Pod>();
+            var node = pod?.IsBound == true ? pod.Spec.NodeName : pod?.Status.NominatedNodeName;
+            Check(node == planned.NodeName, $"{planned.Pod.Name} is on '{node}', and planned on '{planned.NodeName}'");
+        }
+    }
+
+    // A new leader knows neither of cycles nor of promoted borrowers, and chooses a reservation's nodes again.
+    private void CheckPlanAtRest()
+    {
+        var state = _cluster.State;
+        if (HasCycled || state.Reserving.Count > 0) return;
+        if (state.Queues.All.SelectMany(queue => queue.Assigned).Any(pod => pod.IsPromotedBorrower)) return;
+        var started = _cluster.Plan().FirstOrDefault(pod => pod.NodeName is not null);
+        Check(started is null, $"{started?.Pod.Name} waits, but is planned on {started?.NodeName}");
     }
 
     private bool RestartsAsWhole(App app) => _keepsGangsWhole && _wholeGangs.Contains(app.Name);

@@ -104,6 +104,7 @@ internal sealed partial class AgingCluster : IDisposable
             await SettleAsync();
             if (_isMixed) await SettleStatefulSetsAsync();
             CheckRest();
+            if (ChecksPlan) CheckPlanAtRest();
         }
     }
 

@@ -26,13 +26,17 @@ public sealed partial class AgingClusterTests(ITestOutputHelper output)
         {
             var seed = ((int)PropertyTest.Seed * 10_000) + number;
             var hasTwin = number % 8 == 0 && !isMixed;
-            using var cluster = new AgingCluster(seed, hasTwin ? Ghosts.Deleted : Ghosts.None, isMixed);
+            using var cluster = new AgingCluster(seed, hasTwin ? Ghosts.Deleted : Ghosts.None, isMixed)
+            {
+                ChecksPlan = isMixed,
+            };
             try
             {
                 await cluster.RunAsync();
                 cycledCount += cluster.HasCycled ? 1 : 0;
                 displacedCount += cluster.HasDisplaced ? 1 : 0;
                 victimCount += cluster.VictimCount;
+                if (isMixed) await cluster.CheckPlanAsync();
                 if (!hasTwin) continue;
                 using var twin = new AgingCluster(seed, Ghosts.Pending);
                 await twin.RunAsync();

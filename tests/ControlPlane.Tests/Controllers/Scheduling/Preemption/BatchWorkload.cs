@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 

@@ -2,7 +2,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Controllers.Scheduling.Status;
+using ControlPlane.Scheduling.Status;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 

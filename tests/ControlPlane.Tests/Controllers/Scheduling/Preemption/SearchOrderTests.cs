@@ -1,14 +1,13 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling.Preemption;
-using ControlPlane.Controllers.Scheduling.State;
-using Microsoft.Extensions.Time.Testing;
+using ControlPlane.Scheduling.Preemption;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
 public sealed class SearchOrderTests
 {
     private readonly ClusterState _state = new();
-    private readonly VictimSelector _selector = new(new FakeTimeProvider());
+    private readonly VictimSelector _selector = new();
 
     [Fact]
     public void A_new_pod_is_nominated_in_the_next_pass_although_the_backlog_needs_several()

@@ -12,10 +12,11 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Client.Events;
 using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Planning;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
-using ControlPlane.Controllers.Scheduling.State;
-using ControlPlane.Controllers.Scheduling.Status;
+using ControlPlane.Scheduling.State;
+using ControlPlane.Scheduling.Status;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -225,6 +226,17 @@ internal sealed class SteppedCluster : IDisposable
             Api.Patch(queue.Key, new() { ["status"] = null }, "status");
             Api.Patch(queue.Key, new() { ["status"] = statuses[queue.Name] }, "status");
         }
+    }
+
+    /// <summary>Returns the stored objects that the scheduler reads, as a preview gets them.</summary>
+    public List<ResourceObject> Objects() =>
+        [.. Kinds.SelectMany(kind => Api.All(kind)), Api.Find(ClusterFeature.Key)!];
+
+    /// <summary>Returns what <c>plan</c> predicts for the pods without a node.</summary>
+    public IReadOnlyList<PlannedPod> Plan()
+    {
+        var byPending = Objects().ToLookup(item => item.Resource == Pod.Resource && !item.As<Pod>().IsBound);
+        return PlacementPlanner.Plan([.. byPending[false]], [.. byPending[true]], Time.GetUtcNow());
     }
 
     /// <summary>Makes the next step start with a new leader.</summary>

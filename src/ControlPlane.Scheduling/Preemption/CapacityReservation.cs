@@ -1,0 +1,234 @@
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Gangs;
+using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.State;
+
+namespace ControlPlane.Scheduling.Preemption;
+
+/// <summary>
+/// Reserves capacity for a gang or a large pod that can neither start nor preempt, so that smaller pods cannot starve
+/// it. They can still backfill, and whatever could preempt it if it ran can take the reserved capacity.
+/// </summary>
+/// <remarks>There is only one reservation at a time, because two could deadlock.</remarks>
+internal sealed class CapacityReservation
+{
+    /// <summary>
+    /// After this time the reservation is released, so that another gang gets a turn and idle capacity is used. A
+    /// lasting one counts from its last progress, and gets more time after each stall.
+    /// </summary>
+    public static readonly TimeSpan ReservationTimeout = TimeSpan.FromMinutes(5);
+
+    private readonly ReservationStalls _stalls = new();
+
+    // The gangs and classes that could not reserve in the state of _failedAt.
+    private readonly HashSet<object> _failed = [];
+    private object? _failedAt;
+    private Attempt? _attempt;
+    private long _sequence;
+
+    // The sequence number of the last reservation that ended without expiring. Earlier ones no longer cost a place.
+    private long _forgivenSequence;
+
+    /// <summary>Starts, hands over or ends the reservation.</summary>
+    /// <returns>Whether anything changed.</returns>
+    public bool Update(ClusterState state)
+    {
+        var holder = state.Reserving.FirstOrDefault();
+        if (holder is null)
+        {
+            if (_attempt is not null) _forgivenSequence = _sequence;
+            _attempt = null;
+            _stalls.Trim(state);
+        }
+        else if (_attempt is not { } attempt || HasExpired(state, attempt))
+        {
+            Expire(state);
+            return true;
+        }
+
+        if (!state.SearchVersion.Equals(_failedAt)) _failed.Clear();
+        _failedAt = state.SearchVersion;
+        if (holder is not null && TryMove(state, holder, _attempt!)) return true;
+        var line = new ReservationLine(state);
+        var candidates = line.Candidates(pod => !_failed.Contains(SearchLog.KeyOf(pod))
+            && (holder is null || TakesOver(state, pod, holder) || Interrupts(state, pod, holder)));
+        var lastingPods = new Dictionary<(bool IsForGang, long? OutlastedAt), LastingPods>();
+        foreach (var pod in line.InOrder(candidates, PlaceOf))
+        {
+            if (!_failed.Add(SearchLog.KeyOf(pod))) continue;
+            var key = ReservationStalls.KeyOf(pod);
+            var lifted = LiftedNominations.Of(state, state.Reserving);
+            if (!TryReserve(state, pod, LastingPodsFor(pod, key)))
+            {
+                lifted.Restore();
+                continue;
+            }
+
+            StartAttempt(state, pod, state.Usage.Now);
+            return true;
+        }
+
+        return false;
+
+        LastingPods LastingPodsFor(ScheduledPod pod, StallKey key)
+        {
+            var isGang = pod.Gang?.StartsWith is not null;
+            var outlastedAt = state.Features.HasLastingReservations ? _stalls.Of(key).OutlastedAt : null;
+            if (lastingPods.TryGetValue((isGang, outlastedAt), out var known)) return known;
+            return lastingPods[(isGang, outlastedAt)] = new(state, isGang, outlastedAt);
+        }
+    }
+
+    /// <summary>Adopts the previous leader's reservation, before a round gives away what it has collected.</summary>
+    public void Restore(ClusterState state)
+    {
+        if (state.History.StoredReservation is not var (uid, since)) return;
+        if (state.Waiting.FirstOrDefault(pod => pod.Pod.Uid == uid) is not { Queue.Node: not null } holder) return;
+        var gang = holder.Gang?.StartsWith;
+        if (gang is { IsReady: false }) return;
+        if (!TryReserve(state, holder, new LastingPods(state, gang is not null, outlastedAt: null))) return;
+        StartAttempt(state, holder, since);
+
+        // The last pod in its way may have exited during the election.
+        gang?.ClearUnschedulable();
+    }
+
+    private void StartAttempt(ClusterState state, ScheduledPod pod, DateTimeOffset since)
+    {
+        _attempt = new(ReservationStalls.KeyOf(pod), state.LastAssignedAt)
+        {
+            ProgressAt = state.Uptime,
+            LeastMissing = ReservedCapacity.MissingShareIn(state),
+        };
+        state.History.ReservedSince = since;
+        state.Guests.OnReserved(isMove: false);
+        pod.LastReservation = ++_sequence;
+        pod.Gang?.StartsWith?.LastReservation = _sequence;
+    }
+
+    /// <summary>Moves the reservation away from the replacements that have started on its nodes.</summary>
+    private bool TryMove(ClusterState state, ScheduledPod holder, Attempt attempt)
+    {
+        if (!state.Guests.BlockHolder || !_failed.Add(attempt.Key)) return false;
+        var lifted = LiftedNominations.Of(state, state.Reserving);
+        if (!TryReserve(state, holder, new LastingPods(state, isForGang: false, _stalls.Of(attempt.Key).OutlastedAt)))
+        {
+            lifted.Restore();
+            return false;
+        }
+
+        state.Guests.OnReserved(isMove: true);
+        attempt.LeastMissing = ReservedCapacity.MissingShareIn(state);
+        holder.Gang?.StartsWith?.ClearUnschedulable();
+        return true;
+    }
+
+    // Also notes any progress.
+    private bool HasExpired(ClusterState state, Attempt attempt)
+    {
+        var isLasting = state.Features.HasLastingReservations;
+        if (!isLasting) return state.Uptime - attempt.ProgressAt >= ReservationTimeout;
+        var missing = ReservedCapacity.MissingShareIn(state);
+        attempt.IsDisplaced = missing > attempt.LeastMissing;
+        if (missing < attempt.LeastMissing)
+        {
+            attempt.LeastMissing = missing;
+            attempt.ProgressAt = state.Uptime;
+        }
+
+        // Waiting for limits is progress too.
+        if (ReservedCapacity.PromisedStartIn(state) is not null) attempt.ProgressAt = state.Uptime;
+        return state.Uptime - attempt.ProgressAt >= _stalls.Of(attempt.Key).Timeout;
+    }
+
+    private void Expire(ClusterState state)
+    {
+        if (state.Features.HasLastingReservations && _attempt is { } attempt)
+        {
+            _stalls.Add(attempt.Key, attempt.LastAssignedAt, attempt.IsDisplaced);
+        }
+
+        _attempt = null;
+        LiftedNominations.Of(state, state.Reserving);
+    }
+
+    /// <summary>
+    /// Returns whether a pod of another queue replaces a reservation that has gone without progress for the first
+    /// timeout. One that has stalled as often does not, or two would interrupt each other before either could start.
+    /// </summary>
+    private bool Interrupts(ClusterState state, ScheduledPod pod, ScheduledPod holder)
+    {
+        if (_attempt is not { } attempt || state.Uptime - attempt.ProgressAt < ReservationTimeout) return false;
+        if (pod.Queue == holder.Queue || pod.Queue.Node!.Tier > holder.Queue.Node?.Tier) return false;
+        return _stalls.Of(ReservationStalls.KeyOf(pod)).Timeout < _stalls.Of(attempt.Key).Timeout;
+    }
+
+    // A pod whose reservation has expired goes behind the others, until one of them has started.
+    private long PlaceOf(ScheduledPod pod) => Math.Max(_forgivenSequence, LastReservationOf(pod));
+
+    private static long LastReservationOf(ScheduledPod pod) =>
+        pod.Gang?.StartsWith?.LastReservation ?? pod.LastReservation;
+
+    /// <summary>Returns whether a newcomer need not wait for its turn, by its priority, guarantee or tier.</summary>
+    private static bool TakesOver(ClusterState state, ScheduledPod pod, ScheduledPod holder)
+    {
+        if (LastReservationOf(pod) > 0) return false;
+        if (pod.Queue == holder.Queue) return pod.Priority > holder.Priority;
+        if (holder.Queue.Node is not { } other) return true;
+        var tree = state.Queues.Tree;
+        var own = pod.Queue.Node!;
+        if (tree.FindGuarantee(other, PreemptionPass.RequestsOf(state.Reserving))?.Contains(own) == false) return false;
+        return own.Tier < other.Tier || (own.NearestGuaranteed is not null
+            && tree.FindGuarantee(own, PreemptionPass.RequestsOf(PodsOf(state, pod)?.Pods ?? []))?.Contains(other)
+                == false);
+    }
+
+    private static (List<ScheduledPod> Pods, GangShape Shape)? PodsOf(ClusterState state, ScheduledPod first)
+    {
+        if (first.Gang?.StartsWith is { } gang) return gang.InitialPods(pod => pod.Class.FitsEmptyNode(state.Nodes));
+        return ([first], new GangShape(1, null));
+    }
+
+    private static bool TryReserve(ClusterState state, ScheduledPod first, LastingPods lasting)
+    {
+        if (PodsOf(state, first) is not var (pods, shape)) return false;
+        var classes = pods.ConvertAll(pod => pod.Class);
+        var places = GangReservationPlanner.Choose(
+            state.Nodes, classes, shape, lasting.On, lasting.PodsOn, new CapacityForecast(state).RankOf);
+        if (places.IsEmpty) return false;
+        var requested = PreemptionPass.RequestsOf(places.Select(place => pods[place.Pod]));
+        for (var queue = first.Queue.Node; queue is not null; queue = queue.Parent)
+        {
+            foreach (var (resource, limit) in queue.Settings.Limit)
+            {
+                var amount = NodeTable.AmountOf(requested, resource);
+                if (amount > 0 && amount + lasting.Under(queue, resource) > limit) return false;
+            }
+        }
+
+        var guarantee = state.IsolatesTenants ? state.Queues.Tree.FindGuarantee(first.Queue.Node, requested) : null;
+        foreach (var (pod, row) in places)
+        {
+            pods[pod].Guarantee = guarantee?.Name;
+            state.Nominate(pods[pod], row, isReserving: true);
+        }
+
+        first.Gang?.StartsWith?.MarkUnschedulable(state);
+        return true;
+    }
+
+    /// <summary>The current reservation.</summary>
+    /// <param name="LastAssignedAt">The <see cref="ClusterState.LastAssignedAt"/> at its start.</param>
+    private sealed record Attempt(StallKey Key, long LastAssignedAt)
+    {
+        /// <summary>The uptime of its start, or of its last progress.</summary>
+        public TimeSpan ProgressAt { get; set; }
+
+        /// <summary>The lowest <see cref="ReservedCapacity.MissingShareIn"/> so far. Progress lowers it.</summary>
+        public double LeastMissing { get; set; }
+
+        /// <summary>Whether other pods run on capacity that it had collected.</summary>
+        public bool IsDisplaced { get; set; }
+    }
+}

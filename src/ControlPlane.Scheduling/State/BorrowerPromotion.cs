@@ -1,0 +1,128 @@
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Scheduling.State;
+
+/// <summary>
+/// Keeps a queue's new pods from displacing its own borrowers (ADR 135). A borrower that fits the node's regular
+/// capacity is promoted to it. Otherwise the new pod goes to another node, or is held back.
+/// </summary>
+internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
+{
+    // The pods that fit only where they would displace a borrower. Rounds skip them until capacity is freed.
+    private readonly Dictionary<(PodQueue Queue, PodClass Class), Hold> _holds = [];
+    private long _availabilityVersion;
+
+    /// <summary>Ends the holds if capacity was freed since the last <see cref="AfterRounds"/>.</summary>
+    public void BeforeRounds()
+    {
+        var isStale = _availabilityVersion != state.Nodes.AvailabilityVersion;
+        if (!state.Features.PromotesBorrowers || isStale) _holds.Clear();
+    }
+
+    /// <summary>Keeps the holds, although taking placements back has counted as freeing capacity.</summary>
+    public void AfterRounds() => _availabilityVersion = state.Nodes.AvailabilityVersion;
+
+    /// <summary>Ends the holds if one is for this node, which may lend more now.</summary>
+    public void OnReport(string nodeName)
+    {
+        if (_holds.Values.Any(hold => hold.NodeName == nodeName)) _holds.Clear();
+    }
+
+    public bool HoldsBack(PodQueue queue, PodClass wanted) => _holds.ContainsKey((queue, wanted));
+
+    /// <summary>Returns a node whose borrower holds a pending pod back, or null.</summary>
+    public string? FindHold(ScheduledPod pod)
+    {
+        if (pod.Gang is not null || !_holds.TryGetValue((pod.Queue, pod.Class), out var hold)) return null;
+        return pod.Priority <= hold.Priority ? hold.NodeName : null;
+    }
+
+    /// <summary>Takes back the placements that would displace a borrower.</summary>
+    /// <param name="placed">Pods that are about to be bound. Those that return to pending are removed.</param>
+    /// <returns>Whether any was taken back, so that another round may place more.</returns>
+    public bool Protect(List<ScheduledPod> placed)
+    {
+        if (!state.Features.PromotesBorrowers || !state.Queues.Tree.HasRevocableUsage) return false;
+        var takenBack = new List<(ScheduledPod Pod, string NodeName)>();
+        var hasPromoted = false;
+        // The last in its queue's order yields first. A gang cannot give up one of its pods.
+        for (var index = placed.Count - 1; index >= 0; index--)
+        {
+            var pod = placed[index];
+            if (pod.Gang is not null || pod.HasPreempted || pod.Class.IsRevocable) continue;
+            if (state.Revocable.DisplacedBy(pod) is not [_, ..] borrowers) continue;
+            takenBack.Add((pod, pod.NodeName!));
+            state.Release(pod);
+            hasPromoted |= TryPromote(borrowers);
+        }
+
+        if (takenBack.Count == 0) return false;
+        placed.RemoveAll(pod => pod.Phase == SchedulingPhase.Waiting);
+        // A promotion changes where the pods fit, so the next round decides again.
+        if (hasPromoted) return true;
+        foreach (var alike in takenBack.GroupBy(one => (one.Pod.Queue, one.Pod.Class, one.Pod.Priority)))
+        {
+            var pods = new Queue<ScheduledPod>(alike.Select(one => one.Pod).Order(ScheduledPod.QueueOrder));
+            PlaceElsewhere(pods, [.. alike.Select(one => one.NodeName).Distinct()], placed);
+        }
+
+        return true;
+    }
+
+    /// <summary>Promotes the first of a node's borrowers that fits its regular capacity.</summary>
+    private bool TryPromote(List<ScheduledPod> borrowers)
+    {
+        var nodes = state.Nodes;
+        var row = nodes.RowOf(borrowers[0].NodeName!);
+        if (borrowers.Find(borrower => borrower.Class.Requests.All(Fits)) is not { } fitting) return false;
+        state.PromoteBorrower(fitting);
+        _holds.Clear();
+        return true;
+
+        // It already holds its other resources.
+        bool Fits(ResourceAmount request) => !nodes.IsRevocable(request.Resource) || request.Amount == 0
+            || nodes.FreeOf(row, nodes.RegularOf(request.Resource)) >= request.Amount;
+    }
+
+    /// <summary>Places alike pods on other nodes than the given ones, and holds them back if none is left.</summary>
+    private void PlaceElsewhere(Queue<ScheduledPod> pods, List<string> nodeNames, List<ScheduledPod> placed)
+    {
+        var nodes = state.Nodes;
+        var closed = new List<(int Row, ResourceAmount Slots)>();
+        nodeNames.ForEach(Close);
+        while (pods.TryPeek(out var pod))
+        {
+            if (placer.Place([new QueueBacklog(pod.Queue.Node!, [pod.Class])], [[pod]], 1).Count == 0)
+            {
+                _holds[(pod.Queue, pod.Class)] = new Hold(pod.Priority, nodeNames[0]);
+                break;
+            }
+
+            var borrowers = state.Revocable.DisplacedBy(pod);
+            if (borrowers.Count == 0)
+            {
+                placed.Add(pods.Dequeue());
+                continue;
+            }
+
+            state.Release(pod);
+            if (TryPromote(borrowers)) break;
+            Close(borrowers[0].NodeName!);
+        }
+
+        foreach (var (row, slots) in closed) nodes.Release(row, [slots]);
+
+        // Every pod needs a pod slot, so a round skips a node without any.
+        void Close(string nodeName)
+        {
+            var row = nodes.RowOf(nodeName);
+            var slots = new ResourceAmount(NodeTable.PodsResource, nodes.FreeOf(row, NodeTable.PodsResource));
+            nodes.Allocate(row, [slots]);
+            closed.Add((row, slots));
+        }
+    }
+
+    /// <param name="Priority">The highest priority that it applies to.</param>
+    private readonly record struct Hold(int Priority, string NodeName);
+}

@@ -1,0 +1,67 @@
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Scheduling.State;
+
+/// <summary>Measures how far the current reservation is from starting.</summary>
+internal static class ReservedCapacity
+{
+    /// <summary>
+    /// Returns what it lacks on its nodes and under limits, as a sum of shares. It falls whenever a pod that is in the
+    /// way finishes.
+    /// </summary>
+    public static double MissingShareIn(ClusterState state)
+    {
+        var tree = state.Queues.Tree;
+        var missing = UncollectedIn(state);
+        if (state.Reserving.FirstOrDefault()?.Queue.Node is { } own)
+        {
+            var requested = PodClass.TotalOf(state.Reserving.Select(pod => pod.Class));
+            foreach (var (_, resource, excess) in tree.ExcessOf(own, requested))
+            {
+                // The queue's usage already includes the reservation.
+                var occupied = Int128.Max(0, excess - NodeTable.AmountOf(requested, resource));
+                missing[resource] = missing.GetValueOrDefault(resource) + occupied;
+            }
+        }
+
+        return missing.OrderBy(amount => amount.Key)
+            .Sum(amount => tree.DominantShareOf(new Dictionary<int, Int128>([amount])));
+    }
+
+    /// <summary>Returns whether such a pod would fit on a node if nothing were reserved there.</summary>
+    public static bool Blocks(ClusterState state, ScheduledPod pod)
+    {
+        var nodes = state.Nodes;
+        return state.Reserving.GroupBy(holder => nodes.RowOf(holder.NodeName!)).Any(reserved => reserved.Key >= 0
+            && pod.Class.IsAdmittedBy(nodes, reserved.Key) && pod.Class.Requests.All(request =>
+                request.Amount - nodes.FreeOf(reserved.Key, request.Resource)
+                    <= reserved.Sum(holder => NodeTable.AmountOf(holder.Class.Requests, request.Resource))));
+    }
+
+    /// <summary>Returns the holder's latest start, if the reservation lasts until then. Otherwise null.</summary>
+    public static DateTimeOffset? PromisedStartIn(ClusterState state)
+    {
+        if (!state.Features.HasLastingReservations) return null;
+        if (new CapacityForecast(state).StartOfHolder() is not { } start) return null;
+        return start - state.History.ReservedSince <= TimeLimits.HorizonOf(state) ? start : null;
+    }
+
+    /// <summary>Returns the reserved amounts that other pods still occupy, by resource.</summary>
+    public static Dictionary<int, Int128> UncollectedIn(ClusterState state)
+    {
+        var nodes = state.Nodes;
+        var uncollected = new Dictionary<int, Int128>();
+        foreach (var onNode in state.Reserving.GroupBy(pod => nodes.RowOf(pod.NodeName!), pod => pod.Class))
+        {
+            foreach (var (resource, reserved) in PodClass.TotalOf(onNode))
+            {
+                if (nodes.IsHostPort(resource)) continue;
+                var occupied = onNode.Key < 0 ? reserved : Math.Clamp(-nodes.FreeOf(onNode.Key, resource), 0, reserved);
+                if (occupied > 0) uncollected[resource] = uncollected.GetValueOrDefault(resource) + occupied;
+            }
+        }
+
+        return uncollected;
+    }
+}

@@ -1,0 +1,71 @@
+using ControlPlane.Scheduler.Gangs;
+using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Scheduling.State;
+
+/// <summary>Finds the queues that a turn would help. Only those may save up turns.</summary>
+internal sealed class WaitingQueues
+{
+    private readonly ClusterState _state;
+    private readonly ServiceLoad _services;
+    private readonly HashSet<(QueueNode Queue, int Resource)> _waiting = [];
+
+    private WaitingQueues(ClusterState state)
+    {
+        _state = state;
+        _services = new(state);
+    }
+
+    /// <summary>Returns each queue that waits for a resource, and its ancestors. Visits every pending pod.</summary>
+    public static HashSet<(QueueNode Queue, int Resource)> In(ClusterState state) => new WaitingQueues(state).Find();
+
+    private HashSet<(QueueNode Queue, int Resource)> Find()
+    {
+        foreach (var pod in _state.Reserving) Add(pod.Queue.Node, pod.Class);
+        foreach (var queue in _state.Queues.All)
+        {
+            var classes = queue.Waiting.Where(pod => pod.Gang?.StartsWith is null).Select(pod => pod.Class);
+            foreach (var wanted in classes.Distinct()) AddIfPossible(queue.Node, wanted);
+        }
+
+        foreach (var framework in _state.Frameworks.All.Where(framework => framework.WantedCount > 0))
+        {
+            AddIfPossible(_state.Queues.Of(framework.Name.Namespace!).Node, framework.Unit);
+        }
+
+        foreach (var gang in _state.Gangs.All.Where(gang => gang.IsReady)) AddIfPossible(gang);
+        return _waiting;
+    }
+
+    private void AddIfPossible(QueueNode? queue, PodClass wanted)
+    {
+        if (queue is null || Has(queue, wanted)) return;
+        if (_state.Queues.Tree.FindExceededLimit(queue, wanted.Requests) is not null) return;
+        if (_services.LeavesCapacityFor(wanted) && wanted.SatisfiesRulesSomewhere(_state.Nodes)) Add(queue, wanted);
+    }
+
+    private void AddIfPossible(Gang gang)
+    {
+        if (gang.First?.Queue.Node is not { } queue) return;
+        if (gang.InitialPods(pod => _services.LeavesCapacityFor(pod.Class)) is not var (pods, shape)) return;
+        var classes = pods.ConvertAll(pod => pod.Class);
+        if (classes.TrueForAll(wanted => Has(queue, wanted))) return;
+        var places = GangReservationPlanner.Choose(_state.Nodes, classes, shape, _services.On);
+        var required = places.Select(place => classes[place.Pod]).ToList();
+        if (_state.Queues.Tree.FindExceededLimit(queue, PodClass.TotalOf(required)) is not null) return;
+        foreach (var wanted in required) Add(queue, wanted);
+    }
+
+    private bool Has(QueueNode queue, PodClass wanted) =>
+        wanted.Requests.All(request => request.Amount == 0 || _waiting.Contains((queue, request.Resource)));
+
+    private void Add(QueueNode? queue, PodClass wanted)
+    {
+        foreach (var (resource, amount) in wanted.Requests)
+        {
+            var node = amount > 0 ? queue : null;
+            while (node is not null && _waiting.Add((node, resource))) node = node.Parent;
+        }
+    }
+}

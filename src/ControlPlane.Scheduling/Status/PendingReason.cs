@@ -1,0 +1,170 @@
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.Workloads;
+using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.Constraints;
+using ControlPlane.Scheduling.State;
+
+namespace ControlPlane.Scheduling.Status;
+
+/// <summary>A human-readable explanation of why a pod is pending.</summary>
+/// <param name="Text">The reason. Stable as long as the cluster does not change much.</param>
+/// <param name="Advice">The smallest change that would let the pod run now. May change at any time.</param>
+internal sealed record PendingReason(string Text, string Advice)
+{
+    /// <summary>Explains why a pod could not be placed.</summary>
+    /// <param name="explanations">This round's explanations, cached per pod class.</param>
+    /// <param name="obstacles">Adds why nothing is preempted for the pod. Null omits that part.</param>
+    public static PendingReason Of(ClusterState state, ScheduledPod pod,
+        Dictionary<PodClass, FitDiagnosis> explanations, ObstacleMessages? obstacles = null)
+    {
+        var reason = CauseOf(state, pod, explanations);
+        if (obstacles?.Of(pod) is not { } obstacle) return reason;
+        return new($"{reason.Text} {obstacle.Text}", $"{obstacle.Advice} {reason.Advice}".TrimEnd());
+    }
+
+    private static PendingReason CauseOf(
+        ClusterState state, ScheduledPod pod, Dictionary<PodClass, FitDiagnosis> explanations)
+    {
+        if (pod.Queue.Node is not { } queue)
+        {
+            if (state.Queues.AwaitedBy(pod.Queue.Name) is { } missing)
+            {
+                return new($"queue \"{pod.Queue.Name}\" is below queue \"{missing}\", which does not exist.",
+                    "Create that queue, or change spec.parent.");
+            }
+
+            return new(
+                $"namespace \"{pod.Pod.Namespace}\" belongs to queue \"{pod.Queue.Name}\", which does not exist.",
+                $"Create the queue, or change the namespace's label {Queue.NamespaceLabel}.");
+        }
+
+        if (pod.Gang?.StartsWith is { } gang && pod.Class.FitsEmptyNode(state.Nodes))
+        {
+            return Of(state, pod.Gang, gang);
+        }
+
+        if (pod.IsReserving && state.Queues.Tree.FindOverLimit(queue, pod.Class.Requests) is { } full)
+        {
+            return new($"it would exceed the limit of queue \"{full.Name}\".",
+                "It starts once enough pods under the limit finish.");
+        }
+
+        if (pod.IsReserving)
+        {
+            return new("no node has enough free capacity.", $"It is reserved on {pod.NodeName} as it becomes free.");
+        }
+
+        if (state.Offers.All.Count > 0 && state.Offers.Blocking(pod.Class, queue).FirstOrDefault() is { } offer)
+        {
+            var framework = offer.Framework.Name.Namespace == pod.Pod.Namespace
+                ? $"framework \"{offer.Framework.Name}\"" : "a framework of another namespace";
+            return new($"the capacity that it needs is offered to {framework}.",
+                "The offer ends within seconds, and pending pods get what the framework does not use.");
+        }
+
+        if (state.Queues.Tree.FindExceededLimit(queue, pod.Class.Requests) is var (limited, resource))
+        {
+            var name = state.Nodes.ResourceName(resource);
+            var limit = limited.Settings.Limit.First(amount => amount.Resource == resource).Amount;
+            var used = state.Queues.Tree.LimitedUsageOf(limited, resource);
+            var requested = pod.Class.Requests.First(amount => amount.Resource == resource).Amount;
+            return new(
+                $"queue \"{limited.Name}\" has reached its limit of {name}: {Format(name, limit)}.",
+                $"It uses {Format(name, used)}, and the pod requests {Format(name, requested)}.");
+        }
+
+        if (state.Promotion.FindHold(pod) is { } nodeName)
+        {
+            return new("it fits only where it would displace a borrower of its queue.",
+                $"Wait for a pod on {nodeName} to finish, or raise its priority above the borrower's.");
+        }
+
+        if (!explanations.TryGetValue(pod.Class, out var explanation))
+        {
+            explanations.Add(pod.Class, explanation = FitDiagnosis.Of(state.Nodes, pod.Class));
+        }
+
+        var advice = AdviceOf(explanation.Nearest);
+        var isTooLarge = explanation.Nearest is { Shortages.IsEmpty: false } && !pod.Class.FitsEmptyNode(state.Nodes);
+        return new($"{explanation}", isTooLarge ? $"{advice} It fits no node, even an empty one.".TrimStart() : advice);
+    }
+
+    /// <param name="own">The pod's own group.</param>
+    /// <param name="whole">The gang with which the pod starts.</param>
+    private static PendingReason Of(ClusterState state, Gang own, Gang whole)
+    {
+        if (whole.Group is null) return new($"{whole} does not exist.", "Create it.");
+        if (whole.IsInCycle) return new($"{whole} is its own ancestor.", "Recreate it without a parent.");
+        if (own.IsTooDeep)
+        {
+            return new($"{own} is nested more than {Workload.LevelsMax} levels deep.", "Recreate it higher up.");
+        }
+
+        var lacking = own.SelfAndAncestors.FirstOrDefault(
+            gang => !gang.HasStarted && gang.WaitingMemberCount < gang.MinCount);
+        if (whole.Reserved.Count == 0 && lacking is not null)
+        {
+            var suffix = lacking.IsComposite ? " with enough pods" : "";
+            return new($"{Start(lacking)} has {lacking.WaitingMemberCount}{suffix}.", "");
+        }
+
+        if (LimitOf(state, whole) is { } limited)
+        {
+            return new($"{Start(whole)} that would exceed the limit of queue \"{limited.Name}\".",
+                whole.Reserved.Count > 0 ? "It starts once enough pods under the limit finish." : "Raise the limit.");
+        }
+
+        var places = own.SelfAndAncestors.Where(gang => gang.Together is not null)
+            .Select(gang => $" in one {gang.Together!.Label}");
+        return new($"{Start(whole)} there is not enough capacity{string.Concat(places)}.",
+            whole.Reserved.Count > 0 ? "Capacity is reserved for it as it becomes free." : "");
+
+        static string Start(Gang gang) => $"{gang} must start {gang.MinCount} {gang.Members} at once, and";
+    }
+
+    private static QueueNode? LimitOf(ClusterState state, Gang gang)
+    {
+        var tree = state.Queues.Tree;
+        if (gang.Reserved is [{ Queue.Node: { } reserving } first, ..])
+        {
+            return tree.FindOverLimit(reserving, first.Class.Requests);
+        }
+
+        if (gang.IsComposite || gang.First is not { Queue.Node: { } queue } next) return null;
+        // The pods of a group are usually alike, and adding them up for each of them would be quadratic.
+        var requests = next.Class.Requests.Select(one => one with { Amount = Total(one.Amount) });
+        return tree.FindExceededLimit(queue, [.. requests])?.Queue;
+
+        long Total(long amount) => long.CreateSaturating(Math.BigMul(amount, gang.MinCount));
+    }
+
+    public override string ToString() => Advice.Length == 0 ? Text : $"{Text} {Advice}";
+
+    private static string AdviceOf(NearestFit? nearest)
+    {
+        if (nearest is null) return "";
+        if (nearest.Rejection is not null)
+        {
+            return nearest.Shortages.IsEmpty
+                ? $"{nearest.NodeName} has enough capacity but {ToSingular(nearest.Rejection)}."
+                : "";
+        }
+
+        // If none of the resource is free, a smaller request would not help.
+        var shortages = nearest.Shortages;
+        if (shortages.IsEmpty || shortages.Any(shortage => shortage.Free <= 0)) return "";
+        var suggestions = shortages.Select(
+            shortage => $"{shortage.Resource} {Format(shortage.Resource, shortage.Free)}");
+        var facts = shortages.Select(shortage => $"requests {Format(shortage.Resource, shortage.Requested)}, "
+            + $"the largest node has {Format(shortage.Resource, shortage.Largest)}");
+        return $"It would run on {nearest.NodeName} with {string.Join(" and ", suggestions)} "
+            + $"({string.Join("; ", facts)}).";
+    }
+
+    // Converts the "node(s)" wording of Kubernetes to the singular.
+    private static string ToSingular(string rejection) => rejection
+        .Replace("node(s) ", "", StringComparison.Ordinal).Replace("were ", "was ", StringComparison.Ordinal);
+
+    private static string Format(string resource, Int128 amount) => PodDemand.QuantityOf(resource, amount).ToString();
+}
