@@ -57,14 +57,7 @@ internal sealed class CapacityReservation
         foreach (var pod in line.InOrder(candidates, PlaceOf))
         {
             if (!_failed.Add(SearchLog.KeyOf(pod))) continue;
-            var key = ReservationStalls.KeyOf(pod);
-            var lifted = LiftedNominations.Of(state, state.Reserving);
-            if (!TryReserve(state, pod, LastingPodsFor(pod, key)))
-            {
-                lifted.Restore();
-                continue;
-            }
-
+            if (!TryReserveInstead(state, pod, LastingPodsFor(pod, ReservationStalls.KeyOf(pod)))) continue;
             StartAttempt(state, pod, state.Usage.Now);
             return true;
         }
@@ -111,13 +104,8 @@ internal sealed class CapacityReservation
     private bool TryMove(ClusterState state, ScheduledPod holder, Attempt attempt)
     {
         if (!state.Guests.BlockHolder || !_failed.Add(attempt.Key)) return false;
-        var lifted = LiftedNominations.Of(state, state.Reserving);
-        if (!TryReserve(state, holder, new LastingPods(state, isForGang: false, _stalls.Of(attempt.Key).OutlastedAt)))
-        {
-            lifted.Restore();
-            return false;
-        }
-
+        var lasting = new LastingPods(state, isForGang: false, _stalls.Of(attempt.Key).OutlastedAt);
+        if (!TryReserveInstead(state, holder, lasting)) return false;
         state.Guests.OnReserved(isMove: true);
         attempt.LeastMissing = ReservedCapacity.MissingShareIn(state);
         holder.Gang?.StartsWith?.ClearUnschedulable();
@@ -150,7 +138,7 @@ internal sealed class CapacityReservation
         }
 
         _attempt = null;
-        LiftedNominations.Of(state, state.Reserving);
+        state.ReleaseReservation();
     }
 
     /// <summary>
@@ -188,6 +176,17 @@ internal sealed class CapacityReservation
     {
         if (first.Gang?.StartsWith is { } gang) return gang.InitialPods(pod => pod.Class.FitsEmptyNode(state.Nodes));
         return ([first], new GangShape(1, null));
+    }
+
+    /// <summary>Replaces the current reservation, or leaves it as it is.</summary>
+    private static bool TryReserveInstead(ClusterState state, ScheduledPod first, LastingPods lasting)
+    {
+        var trial = new Trial(state);
+        trial.Lift(state.Reserving);
+        var isReserved = TryReserve(state, first, lasting);
+        if (isReserved) trial.Commit();
+        else trial.Discard();
+        return isReserved;
     }
 
     private static bool TryReserve(ClusterState state, ScheduledPod first, LastingPods lasting)

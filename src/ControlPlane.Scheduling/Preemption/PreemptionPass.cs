@@ -25,8 +25,9 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
     private const int WorkMin = 4000, SearchCostMin = 20;
 
     private readonly PreemptionCache _cache = new();
-    private readonly Stack<Action> _undo = [];
-    private readonly List<(PreemptionRule Rule, VictimCandidate Victim)> _uncommitted = [];
+
+    // One for each preemption since the last commit.
+    private readonly List<Trial> _trials = [];
     private long _work;
 
     public ReadyApps Apps { get; } = new();
@@ -35,9 +36,6 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
     public HashSet<ScheduledPod> Nominated { get; } = [];
 
     public bool CanSearch => _work < Math.Max(WorkMin, (long)FullSearchesMax * state.Nodes.RowCount);
-
-    /// <summary>A position for <see cref="UndoTo"/>.</summary>
-    public int Mark => _undo.Count;
 
     /// <summary>Adds up the requests of pods.</summary>
     public static ImmutableArray<ResourceAmount> RequestsOf(IEnumerable<ScheduledPod> pods) =>
@@ -73,16 +71,17 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
     /// <returns>The running pods to delete.</returns>
     public List<ScheduledPod> Preempt(SearchResult result)
     {
+        var trial = new Trial(state);
+        _trials.Add(trial);
         var evicted = new List<ScheduledPod>();
         foreach (var victim in result.Found!.Victims)
         {
-            if (victim.Holder is HeldOffer offer) Rescind(offer);
+            if (victim.Holder is HeldOffer offer) trial.Rescind(offer);
             // A reservation stays, and collects what the pod leaves.
             if (victim.Kind < HolderKind.Nomination) continue;
-            _uncommitted.Add((result.Rule, victim));
-            _undo.Push(() => _uncommitted.RemoveAt(_uncommitted.Count - 1));
-            if (victim.Kind == HolderKind.Nomination) Displace((ScheduledPod)victim.Holder);
-            else Evict(result, victim, evicted);
+            trial.OnCommit(() => history.Record(result.Rule, victim));
+            if (victim.Kind == HolderKind.Nomination) Displace(trial, (ScheduledPod)victim.Holder);
+            else Evict(trial, result, victim, evicted);
         }
 
         // Capacity that is freed on other nodes invalidates their cached costs.
@@ -91,12 +90,12 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
         return evicted;
     }
 
+    /// <summary>Nominates the pod for which <see cref="Preempt"/> was called last.</summary>
     public void Nominate(ScheduledPod pod, SearchResult result)
     {
         pod.Guarantee = GuaranteeOf(result);
-        state.Nominate(pod, result.Found!.Row);
+        _trials[^1].Nominate(pod, result.Found!.Row);
         Nominated.Add(pod);
-        _undo.Push(() => state.Release(pod));
     }
 
     /// <summary>Returns the name of the guarantee that caps the victims' grace periods, or null.</summary>
@@ -105,14 +104,15 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
     /// <summary>Makes the changes so far final.</summary>
     public void Commit()
     {
-        foreach (var (rule, victim) in _uncommitted) history.Record(rule, victim);
-        _uncommitted.Clear();
-        _undo.Clear();
+        foreach (var trial in _trials) trial.Commit();
+        _trials.Clear();
     }
 
-    public void UndoTo(int mark)
+    /// <summary>Undoes the last preemption and its nomination.</summary>
+    public void DiscardLast()
     {
-        while (_undo.Count > mark) _undo.Pop()();
+        _trials[^1].Discard();
+        _trials.RemoveAt(_trials.Count - 1);
         _cache.Clear();
     }
 
@@ -142,42 +142,25 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
         return budget is null ? pod.Metadata.Namespace : $"{budget.Metadata.Namespace}/{budget.Metadata.Name}";
     }
 
-    private void Evict(SearchResult result, VictimCandidate victim, List<ScheduledPod> evicted)
+    private void Evict(Trial trial, SearchResult result, VictimCandidate victim, List<ScheduledPod> evicted)
     {
         foreach (var pod in result.Source.Groups.With((ScheduledPod)victim.Holder).ToList())
         {
             var app = Apps.Of(pod);
             app?.Count -= 1;
+            if (app is not null) trial.OnDiscard(() => app.Count++);
             pod.IsCompanion = pod != victim.Holder;
             pod.Ground = result.Rule.GroundOf(victim);
-            state.SetVictim(pod, true);
+            trial.MarkVictim(pod);
             evicted.Add(pod);
-            _undo.Push(() =>
-            {
-                state.SetVictim(pod, false);
-                app?.Count += 1;
-            });
         }
     }
 
-    private void Rescind(HeldOffer offer)
+    private static void Displace(Trial trial, ScheduledPod pod)
     {
-        state.Offers.End(offer, OfferEnd.Rescinded);
-        _undo.Push(() => state.Offers.Reinstate(offer));
-    }
+        if (pod.IsVacated) trial.MarkVictim(pod);
 
-    private void Displace(ScheduledPod pod)
-    {
-        if (pod.IsVacated)
-        {
-            state.SetVictim(pod, true);
-            _undo.Push(() => state.SetVictim(pod, false));
-            return;
-        }
-
-        // An earlier victim was of the same gang.
-        if (pod.Phase != SchedulingPhase.Nominated) return;
-        var lifted = LiftedNominations.Of(state, pod.Gang?.StartsWith?.Reserved ?? [pod]);
-        _undo.Push(lifted.Restore);
+        // It is pending already if an earlier victim was of the same gang.
+        if (pod.Phase == SchedulingPhase.Nominated) trial.Lift(pod.Gang?.StartsWith?.Reserved ?? [pod]);
     }
 }

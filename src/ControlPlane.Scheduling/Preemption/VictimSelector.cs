@@ -114,8 +114,8 @@ internal sealed partial class VictimSelector
     private void TryPreemptFor(
         ClusterState state, ScheduledPod pod, SearchRecord record, List<PreemptionDecision> decisions)
     {
-        var lifted = pod.IsReserving && state.Reserving.Count <= GangSizeMax
-            ? LiftedNominations.Of(state, state.Reserving) : null;
+        var trial = new Trial(state);
+        if (pod.IsReserving && state.Reserving.Count <= GangSizeMax) trial.Lift(state.Reserving);
         var failure = pod.Gang?.StartsWith is { } gang
             ? TryPreemptFor(state, gang, decisions) : TryPreemptFor(state, pod, decisions);
         if (failure is not null && state.Reserving.Count > 0 && failure.Obstacle < Obstacle.Reservation
@@ -124,7 +124,8 @@ internal sealed partial class VictimSelector
             failure = new(Obstacle.Reservation);
         }
 
-        if (failure is not null) lifted?.Restore();
+        if (failure is null) trial.Commit();
+        else trial.Discard();
         Record(state, record, failure);
         if (failure is null) state.Searches.OnNominated(record);
     }
@@ -182,8 +183,6 @@ internal sealed partial class VictimSelector
         }
 
         if (!HasClaim(RuleFor(0), pods[0].Queue, out var obstacle)) return new(obstacle);
-        var before = state.Checkpoint;
-        var marks = new Stack<int>();
         var failure = new SearchFailure(Obstacle.None);
         // The domain of the cheapest single victim is usually the best one, but need not have room for all.
         if (shape.TryPlace(PreemptFor, UndoLast, triesDomains: false)
@@ -193,7 +192,6 @@ internal sealed partial class VictimSelector
             return null;
         }
 
-        state.Checkpoint = before;
         return failure;
 
         // Which of a composite's groups will start is not known in advance.
@@ -205,7 +203,6 @@ internal sealed partial class VictimSelector
             var result = Pass.Search(RuleFor(index), includesOffers: true);
             if (result.Obstacle > failure.Obstacle) failure = new(result.Obstacle, result.Budget);
             if (result.Found is null) return false;
-            marks.Push(Pass.Mark);
             decisions.Add(Nominate(state, pods[index], result));
             return true;
         }
@@ -213,7 +210,7 @@ internal sealed partial class VictimSelector
         void UndoLast()
         {
             decisions.RemoveAt(decisions.Count - 1);
-            Pass.UndoTo(marks.Pop());
+            Pass.DiscardLast();
         }
     }
 

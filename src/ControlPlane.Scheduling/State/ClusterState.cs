@@ -94,7 +94,7 @@ internal sealed partial class ClusterState
     public object SearchVersion => (Checkpoint, Nodes.CapacityVersion, Budgets.Version, Offers.Version, Queues.Tree,
         IsolatesTenants, GangTurns.PeriodOf(this));
 
-    /// <summary>Set it to its earlier value after undoing a trial, so that the trial invalidates no cache.</summary>
+    /// <summary>The versions that <see cref="Trial"/> resets.</summary>
     public (long Availability, long Holders) Checkpoint
     {
         get => (Nodes.AvailabilityVersion, _holdersVersion);
@@ -317,6 +317,9 @@ internal sealed partial class ClusterState
         _holdersVersion++;
         Reclassify(pod);
     }
+
+    /// <summary>Ends the reservation, and returns its pods to pending.</summary>
+    public void ReleaseReservation() => Reserving.ToList().ForEach(Release);
 
     /// <summary>Releases a gang's reservation and returns its pods to pending.</summary>
     public void Release(Gang gang)

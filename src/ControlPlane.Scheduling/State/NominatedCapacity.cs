@@ -49,13 +49,11 @@ internal readonly struct NominatedCapacity(
     {
         var nodes = state.Nodes;
         var row = nodes.RowOf(nodeName);
-        var before = state.Checkpoint;
-        var ignored = Ignored;
-        foreach (var pod in ignored) nodes.Release(row, pod.Class.Requests, pod.Gpus);
+        var trial = new Trial(state);
+        foreach (var pod in Ignored) trial.Deallocate(pod, row);
         gpus = nodes.ReassignGpus(row, size.Requests, gpus);
         isFree = !size.IsOvercommitted(nodes, row) && OverLimit is null;
-        foreach (var pod in ignored) nodes.Allocate(row, pod.Class.Requests, pod.Gpus);
-        state.Checkpoint = before;
+        trial.Discard();
         return gpus;
     }
 }

@@ -124,9 +124,15 @@ internal sealed class PodNominations(ClusterState state, RoundPlacer placer)
             return false;
         }
 
-        var lifted = LiftedNominations.Of(state, [pod]);
-        if (placer.Place([new QueueBacklog(queue, [pod.Class])], [[pod]], 1).Count > 0) return true;
-        lifted.Restore();
+        var trial = new Trial(state);
+        trial.Lift([pod]);
+        if (placer.Place([new QueueBacklog(queue, [pod.Class])], [[pod]], 1).Count > 0)
+        {
+            trial.Commit();
+            return true;
+        }
+
+        trial.Discard();
         pod.Class.MarkUnschedulable(state.Nodes);
         return false;
     }
@@ -134,9 +140,11 @@ internal sealed class PodNominations(ClusterState state, RoundPlacer placer)
     private List<ScheduledPod> PlaceElsewhere(Gang gang)
     {
         var queue = gang.Reserved[0].Queue.Node!;
-        var lifted = LiftedNominations.Of(state, gang.Reserved);
+        var trial = new Trial(state);
+        trial.Lift(gang.Reserved);
         if (!gang.IsReady || gang.InitialPods(pod => pod.Class.FitsEmptyNode(state.Nodes)) is not var (pods, shape))
         {
+            trial.Commit();
             return [];
         }
 
@@ -145,8 +153,13 @@ internal sealed class PodNominations(ClusterState state, RoundPlacer placer)
             Gangs = new Dictionary<int, GangShape> { [0] = shape },
         };
         var placed = placer.Place([line], [pods], pods.Count);
-        if (gang.HasStarted) return placed;
-        lifted.Restore();
+        if (gang.HasStarted)
+        {
+            trial.Commit();
+            return placed;
+        }
+
+        trial.Discard();
         gang.MarkUnschedulable(state);
         return placed;
     }

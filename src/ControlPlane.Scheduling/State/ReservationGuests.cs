@@ -60,9 +60,10 @@ internal sealed class ReservationGuests(ClusterState state, RoundPlacer placer)
         var blocked = pods.DistinctBy(pod => (pod.Queue, pod.Class)).Where(MayBeBlocked)
             .Select(pod => pod.Class).ToHashSet();
         if (blocked.Count == 0) return null;
-        var lifted = LiftedNominations.Of(state, state.Reserving);
+        var trial = new Trial(state);
+        trial.Lift(state.Reserving);
         var placed = placer.PlaceOnly(pods.FindAll(pod => blocked.Contains(pod.Class)), placementsMax);
-        lifted.Restore();
+        trial.Discard();
 
         // Their marks refer to a version of the table that has been undone, and whose number will be used again.
         foreach (var wanted in blocked) wanted.ClearUnschedulable();
