@@ -1,7 +1,6 @@
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Gangs;
 using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Preemption;
@@ -66,7 +65,7 @@ internal sealed class CapacityReservation
 
         LastingPods LastingPodsFor(ScheduledPod pod, StallKey key)
         {
-            var isGang = pod.Gang?.StartsWith is not null;
+            var isGang = pod.Unit.IsGang;
             var outlastedAt = state.Features.HasLastingReservations ? _stalls.Of(key).OutlastedAt : null;
             if (lastingPods.TryGetValue((isGang, outlastedAt), out var known)) return known;
             return lastingPods[(isGang, outlastedAt)] = new(state, isGang, outlastedAt);
@@ -78,13 +77,12 @@ internal sealed class CapacityReservation
     {
         if (state.History.StoredReservation is not var (uid, since)) return;
         if (state.Waiting.FirstOrDefault(pod => pod.Pod.Uid == uid) is not { Queue.Node: not null } holder) return;
-        var gang = holder.Gang?.StartsWith;
-        if (gang is { IsReady: false }) return;
-        if (!TryReserve(state, holder, new LastingPods(state, gang is not null, outlastedAt: null))) return;
+        var unit = holder.Unit;
+        if (!unit.IsReady || !TryReserve(state, holder, new LastingPods(state, unit.IsGang, outlastedAt: null))) return;
         StartAttempt(state, holder, since);
 
         // The last pod in its way may have exited during the election.
-        gang?.ClearUnschedulable();
+        unit.Gang?.ClearUnschedulable();
     }
 
     private void StartAttempt(ClusterState state, ScheduledPod pod, DateTimeOffset since)
@@ -97,7 +95,7 @@ internal sealed class CapacityReservation
         state.History.ReservedSince = since;
         state.Guests.OnReserved(isMove: false);
         pod.LastReservation = ++_sequence;
-        pod.Gang?.StartsWith?.LastReservation = _sequence;
+        pod.Unit.Gang?.LastReservation = _sequence;
     }
 
     /// <summary>Moves the reservation away from the replacements that have started on its nodes.</summary>
@@ -108,7 +106,7 @@ internal sealed class CapacityReservation
         if (!TryReserveInstead(state, holder, lasting)) return false;
         state.Guests.OnReserved(isMove: true);
         attempt.LeastMissing = ReservedCapacity.MissingShareIn(state);
-        holder.Gang?.StartsWith?.ClearUnschedulable();
+        holder.Unit.Gang?.ClearUnschedulable();
         return true;
     }
 
@@ -153,29 +151,21 @@ internal sealed class CapacityReservation
     }
 
     // A pod whose reservation has expired goes behind the others, until one of them has started.
-    private long PlaceOf(ScheduledPod pod) => Math.Max(_forgivenSequence, LastReservationOf(pod));
-
-    private static long LastReservationOf(ScheduledPod pod) =>
-        pod.Gang?.StartsWith?.LastReservation ?? pod.LastReservation;
+    private long PlaceOf(ScheduledPod pod) => Math.Max(_forgivenSequence, pod.Unit.LastReservation);
 
     /// <summary>Returns whether a newcomer need not wait for its turn, by its priority, guarantee or tier.</summary>
     private static bool TakesOver(ClusterState state, ScheduledPod pod, ScheduledPod holder)
     {
-        if (LastReservationOf(pod) > 0) return false;
+        if (pod.Unit.LastReservation > 0) return false;
         if (pod.Queue == holder.Queue) return pod.Priority > holder.Priority;
         if (holder.Queue.Node is not { } other) return true;
         var tree = state.Queues.Tree;
         var own = pod.Queue.Node!;
         if (tree.FindGuarantee(other, PreemptionPass.RequestsOf(state.Reserving))?.Contains(own) == false) return false;
-        return own.Tier < other.Tier || (own.NearestGuaranteed is not null
-            && tree.FindGuarantee(own, PreemptionPass.RequestsOf(PodsOf(state, pod)?.Pods ?? []))?.Contains(other)
-                == false);
-    }
-
-    private static (List<ScheduledPod> Pods, GangShape Shape)? PodsOf(ClusterState state, ScheduledPod first)
-    {
-        if (first.Gang?.StartsWith is { } gang) return gang.InitialPods(pod => pod.Class.FitsEmptyNode(state.Nodes));
-        return ([first], new GangShape(1, null));
+        if (own.Tier < other.Tier) return true;
+        if (own.NearestGuaranteed is null) return false;
+        var requests = PreemptionPass.RequestsOf(pod.Unit.InitialPods(state.Nodes)?.Pods ?? []);
+        return tree.FindGuarantee(own, requests)?.Contains(other) == false;
     }
 
     /// <summary>Replaces the current reservation, or leaves it as it is.</summary>
@@ -191,7 +181,7 @@ internal sealed class CapacityReservation
 
     private static bool TryReserve(ClusterState state, ScheduledPod first, LastingPods lasting)
     {
-        if (PodsOf(state, first) is not var (pods, shape)) return false;
+        if (first.Unit.InitialPods(state.Nodes) is not var (pods, shape)) return false;
         var classes = pods.ConvertAll(pod => pod.Class);
         var places = GangReservationPlanner.Choose(
             state.Nodes, classes, shape, lasting.On, lasting.PodsOn, new CapacityForecast(state).RankOf);
@@ -213,7 +203,7 @@ internal sealed class CapacityReservation
             state.Nominate(pods[pod], row, isReserving: true);
         }
 
-        first.Gang?.StartsWith?.MarkUnschedulable(state);
+        first.Unit.Gang?.MarkUnschedulable(state);
         return true;
     }
 

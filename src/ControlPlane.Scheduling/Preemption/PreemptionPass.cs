@@ -161,6 +161,6 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
         if (pod.IsVacated) trial.MarkVictim(pod);
 
         // It is pending already if an earlier victim was of the same gang.
-        if (pod.Phase == SchedulingPhase.Nominated) trial.Lift(pod.Gang?.StartsWith?.Reserved ?? [pod]);
+        if (pod.Phase == SchedulingPhase.Nominated) trial.Lift(pod.Unit.Gang?.Reserved ?? [pod]);
     }
 }

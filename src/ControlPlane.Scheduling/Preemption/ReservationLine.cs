@@ -1,5 +1,4 @@
 using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Gangs;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 using ControlPlane.Scheduling.State;
@@ -55,7 +54,7 @@ internal sealed class ReservationLine(ClusterState state)
         var later = served.FindAll(other => other.LastPlacement?.Sequence > since && MayPrecede(queue, other));
         if (state.Features.HasLastingReservations && queue.LastPlacement is not null) later.Add(queue);
         if (later.Count == 0) return [];
-        return queue.Waiting.Where(pod => pod.Gang?.StartsWith is null).DistinctBy(pod => (pod.Class, pod.Submitter))
+        return queue.Waiting.Where(pod => !pod.Unit.IsGang).DistinctBy(pod => (pod.Class, pod.Submitter))
             .Where(pod => state.Promotion.FindHold(pod) is null)
             .Where(pod => later.Exists(other => HasOvertaken(other.LastPlacement!.Value, pod)));
     }
@@ -79,7 +78,7 @@ internal sealed class ReservationLine(ClusterState state)
         var placed = placement.Pod;
         var isWhileWaiting = placement.Sequence > state.Searches.Of(pod)?.WaitingSince;
         if (!isWhileWaiting || !IsInWayOf(placement, pod)) return false;
-        var isGang = pod.Gang?.StartsWith is not null;
+        var isGang = pod.Unit.IsGang;
         var tookPart = pod.Class.Requests.Any(request => request.Resource != NodeTable.PodsResource
             && NodeTable.AmountOf(placed.Class.Requests, request.Resource) is var taken and > 0
             && request.Amount > (isGang ? 0 : taken));
@@ -93,7 +92,7 @@ internal sealed class ReservationLine(ClusterState state)
     {
         var limited = state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests)?.Queue;
         if (state.Features.HasLastingReservations && limited?.Contains(placement.Pod.Queue.Node) == true) return true;
-        var isGang = pod.Gang?.StartsWith is not null;
+        var isGang = pod.Unit.IsGang;
         return (isGang || limited is null) && pod.Class.IsAdmittedBy(state.Nodes, placement.Row);
     }
 
@@ -143,14 +142,8 @@ internal sealed class ReservationLine(ClusterState state)
 
     /// <summary>Returns false for a pod of a gang that is not ready, or would not fit an empty cluster.</summary>
     /// <remarks>A victim search can report an obstacle for the first pod, although the rest fit nowhere.</remarks>
-    public bool CanEverStart(ScheduledPod pod)
-    {
-        if (pod.Gang?.StartsWith is not { } gang) return true;
-        if (gang.First != pod || !gang.IsReady) return false;
-        if (gang.InitialPods(one => one.Class.FitsEmptyNode(state.Nodes)) is not var (pods, shape)) return false;
-        var classes = pods.ConvertAll(one => one.Class);
-        return !GangReservationPlanner.Choose(state.Nodes, classes, shape, static (_, _) => 0).IsEmpty;
-    }
+    public bool CanEverStart(ScheduledPod pod) =>
+        !pod.Unit.IsGang || (pod.Unit.IsLedByPod && pod.Unit.FitsEmptyNodes(state.Nodes));
 
     private IEnumerable<(QueueNode Queue, PodClass Class)> FindRivals()
     {

@@ -27,7 +27,7 @@ internal sealed class ReservationStalls
 
     /// <param name="first">A single pod, or any pod of a gang.</param>
     public static StallKey KeyOf(ScheduledPod first) =>
-        new(first.Queue.Name, first.Class, first.Gang?.StartsWith?.MinCount ?? 1);
+        new(first.Queue.Name, first.Class, first.Unit.MinCount);
 
     public StallRecord Of(StallKey key) =>
         _records.GetValueOrDefault(key, new StallRecord(CapacityReservation.ReservationTimeout, null));

@@ -102,8 +102,7 @@ internal sealed partial class VictimSelector
     private Queue<(ScheduledPod Pod, SearchRecord Record)> UntriedOf(ClusterState state, PodQueue queue)
     {
         var holder = state.Reserving.Take(1).Where(pod => pod.Queue == queue);
-        var pods = queue.Waiting.Where(
-            pod => pod.Gang?.StartsWith is not { } gang || (gang.First == pod && gang.IsReady));
+        var pods = queue.Waiting.Where(pod => pod.Unit.IsLedByPod);
         return new(from pod in queue.Turns.Order(pods).Concat(holder)
                    let record = state.Searches.Use(SearchLog.KeyOf(pod))
                    where !HasFailed(state, record)
@@ -116,10 +115,10 @@ internal sealed partial class VictimSelector
     {
         var trial = new Trial(state);
         if (pod.IsReserving && state.Reserving.Count <= GangSizeMax) trial.Lift(state.Reserving);
-        var failure = pod.Gang?.StartsWith is { } gang
+        var failure = pod.Unit.Gang is { } gang
             ? TryPreemptFor(state, gang, decisions) : TryPreemptFor(state, pod, decisions);
         if (failure is not null && state.Reserving.Count > 0 && failure.Obstacle < Obstacle.Reservation
-            && pod.Gang?.StartsWith is null && ReservedCapacity.Blocks(state, pod))
+            && !pod.Unit.IsGang && ReservedCapacity.Blocks(state, pod))
         {
             failure = new(Obstacle.Reservation);
         }

@@ -298,7 +298,7 @@ internal sealed partial class ClusterState
     {
         pod.IsReserving = isReserving;
         Move(pod, SchedulingPhase.Nominated, Nodes.AttributesOf(row)!.Name);
-        pod.Gang?.StartsWith?.AddReserved(pod);
+        pod.Unit.Gang?.AddReserved(pod);
     }
 
     /// <summary>Assumes a nominated pod on its node, for binding.</summary>

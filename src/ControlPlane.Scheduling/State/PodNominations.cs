@@ -65,7 +65,7 @@ internal sealed class PodNominations(ClusterState state, RoundPlacer placer)
         foreach (var pod in state.Waiting.Where(pod => RestorableRowOf(pod) != BestFit.None).ToList())
         {
             if (pod.Phase != SchedulingPhase.Waiting) continue;
-            if (pod.Gang?.StartsWith is not { } gang) TryRestore(pod);
+            if (pod.Unit.Gang is not { } gang) TryRestore(pod);
             else if (gang.IsReady && gang.InitialPods(one => RestorableRowOf(one) != BestFit.None) is var (pods, _)
                 && !pods.TrueForAll(TryRestore))
             {

@@ -53,7 +53,7 @@ internal sealed class ReservationGuests(ClusterState state, RoundPlacer placer)
         return placed;
     }
 
-    private static bool IsSingle(ScheduledPod pod) => pod.Gang?.StartsWith is null && pod.Queue.Node is not null;
+    private static bool IsSingle(ScheduledPod pod) => !pod.Unit.IsGang && pod.Queue.Node is not null;
 
     private List<ScheduledPod>? PlaceOnReserved(List<ScheduledPod> pods, int placementsMax)
     {

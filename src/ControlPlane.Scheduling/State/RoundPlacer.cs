@@ -152,7 +152,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         {
             foreach (var index in lines[line].RejectedGangs)
             {
-                candidates[line][index].Gang!.StartsWith!.MarkUnschedulable(state);
+                candidates[line][index].Unit.Gang!.MarkUnschedulable(state);
             }
         }
 
@@ -175,7 +175,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         foreach (var pod in waiting)
         {
             if (pods.Count >= countMax) break;
-            if (pod.Gang?.StartsWith is not { } gang)
+            if (pod.Unit.Gang is not { } gang)
             {
                 pods.Add(pod);
                 continue;
@@ -194,7 +194,7 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
     private IEnumerable<ScheduledPod> TriableIn(PodQueue queue)
     {
         if (queue.GroupedCount == 0 && !queue.Classes.Keys.Any(wanted => state.CanTry(wanted, queue))) return [];
-        return queue.Waiting.Where(pod => pod.Gang?.StartsWith is not null || CanTry(pod));
+        return queue.Waiting.Where(pod => pod.Unit.IsGang || CanTry(pod));
     }
 
     private bool CanTry(ScheduledPod pod) =>

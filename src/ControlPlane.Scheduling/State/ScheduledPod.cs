@@ -53,6 +53,8 @@ internal sealed class ScheduledPod
     /// <summary>Its gang, or null if it is not in a group.</summary>
     public Gang? Gang { get; init; }
 
+    public WaitingUnit Unit => new(this);
+
     /// <summary>The user who submitted it, or "" if none is recorded.</summary>
     public string Submitter { get; }
 

@@ -42,7 +42,7 @@ internal sealed class SearchLog
     /// <summary>Returns what identifies the searches for a pending or reserving pod. Its queue must exist.</summary>
     public static object KeyOf(ScheduledPod pod)
     {
-        if (pod.Gang?.StartsWith is { } gang) return gang;
+        if (pod.Unit.Gang is { } gang) return gang;
         return pod.IsReserving ? pod : pod.AsPreemptor;
     }
 
@@ -87,5 +87,5 @@ internal sealed class SearchLog
 
     /// <summary>Returns whether it is not known yet if a pending pod can preempt.</summary>
     public bool AwaitsSearch(ScheduledPod pod) => pod is { NodeName: null, Queue.Node: not null }
-        && pod.Gang?.StartsWith?.IsReady != false && Of(pod)?.Obstacle is null;
+        && pod.Unit.IsReady && Of(pod)?.Obstacle is null;
 }

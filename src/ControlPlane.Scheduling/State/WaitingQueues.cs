@@ -25,7 +25,7 @@ internal sealed class WaitingQueues
         foreach (var pod in _state.Reserving) Add(pod.Queue.Node, pod.Class);
         foreach (var queue in _state.Queues.All)
         {
-            var classes = queue.Waiting.Where(pod => pod.Gang?.StartsWith is null).Select(pod => pod.Class);
+            var classes = queue.Waiting.Where(pod => !pod.Unit.IsGang).Select(pod => pod.Class);
             foreach (var wanted in classes.Distinct()) AddIfPossible(queue.Node, wanted);
         }
 

@@ -23,14 +23,12 @@ internal sealed class BacklogFronts(ClusterState state)
         // Turns do not affect a pod that is too large for every node, or that none admits.
         if (!pod.Class.FitsEmptyNode(state.Nodes)) return false;
         if (!_fronts.TryGetValue(pod.Queue, out var front)) _fronts.Add(pod.Queue, front = FrontOf(pod.Queue));
-        return !front.Contains(UnitOf(pod));
+        return !front.Contains(pod.Unit.Identity);
     }
 
     private static HashSet<object> FrontOf(PodQueue queue) =>
     [
         .. queue.Turns.Order(queue.Waiting).GroupBy(pod => pod.Class)
-            .SelectMany(alike => alike.Select(UnitOf).Distinct().Take(FrontCount)),
+            .SelectMany(alike => alike.Select(pod => pod.Unit.Identity).Distinct().Take(FrontCount)),
     ];
-
-    private static object UnitOf(ScheduledPod pod) => (object?)pod.Gang?.StartsWith ?? pod;
 }

@@ -20,7 +20,7 @@ internal sealed class ObstacleMessages(ClusterState state)
     /// <summary>Returns null if preemption could not help the pod, or it has not been tried.</summary>
     public PendingReason? Of(ScheduledPod pod)
     {
-        if (pod.Gang?.StartsWith?.IsReady == false || pod.NodeName is not null) return null;
+        if (!pod.Unit.IsReady || pod.NodeName is not null) return null;
         if (state.Searches.Of(pod) is not { Obstacle: { } obstacle } record) return null;
         // The limit itself is the cause, unless something protects the pods under it.
         var isLimited = state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is not null;
@@ -66,7 +66,7 @@ internal sealed class ObstacleMessages(ClusterState state)
     {
         var queue = $"queue \"{holder.Queue.Name}\"";
         if (holder.Pod.Namespace != reader.Pod.Namespace) return queue;
-        return $"{holder.Gang?.StartsWith?.ToString() ?? $"pod \"{holder.Pod.Name}\""} of {queue}";
+        return $"{holder.Unit} of {queue}";
     }
 
     private static string BudgetOf(SearchRecord record, ScheduledPod reader) =>

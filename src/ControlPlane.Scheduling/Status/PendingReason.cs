@@ -39,9 +39,9 @@ internal sealed record PendingReason(string Text, string Advice)
                 $"Create the queue, or change the namespace's label {Queue.NamespaceLabel}.");
         }
 
-        if (pod.Gang?.StartsWith is { } gang && pod.Class.FitsEmptyNode(state.Nodes))
+        if (pod.Unit.Gang is { } gang && pod.Class.FitsEmptyNode(state.Nodes))
         {
-            return Of(state, pod.Gang, gang);
+            return Of(state, pod.Gang!, gang);
         }
 
         if (pod.IsReserving && state.Queues.Tree.FindOverLimit(queue, pod.Class.Requests) is { } full)

@@ -43,7 +43,7 @@ internal sealed class SchedulerMetrics(TimeProvider time) : IDisposable
         _last = (time.GetTimestamp(), state.Version);
         var pending = Enum.GetNames<Reason>().ToDictionary(name => name, _ => 0.0);
         foreach (var ((queue, wanted, isGang), count) in
-            state.Waiting.CountBy(pod => (pod.Queue, pod.Class, pod.Gang?.StartsWith is not null)))
+            state.Waiting.CountBy(pod => (pod.Queue, pod.Class, pod.Unit.IsGang)))
         {
             pending[ReasonOf(state, queue.Node, wanted, isGang).ToString()] += count;
         }
