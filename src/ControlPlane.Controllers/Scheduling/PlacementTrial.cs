@@ -56,7 +56,7 @@ public sealed class PlacementTrial
         return obstacle;
 
         bool Yields(ScheduledPod other) => other.Priority < priority || other.Queue.Node?.Tier > tier
-            || other.Pod.As<Pod>().Spec.RestartPolicy is "Never" or "OnFailure";
+            || PodWorks.Of(other.Pod.As<Pod>().Spec) == PodWork.Batch;
     }
 
     /// <summary>Returns why the replacements of some pods could not run together on a node, or null.</summary>

@@ -50,7 +50,8 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
 
     /// <summary>Whether it runs to completion, like a Job, rather than indefinitely.</summary>
     public bool RunsToCompletion =>
-        Item.View is Job or CronJob or Workflow or WorkflowRun or Pod { Spec.RestartPolicy: not (null or "Always") };
+        Item.View is Job or CronJob or Workflow or WorkflowRun
+        || (Item.View is Pod pod && PodWorks.Of(pod.Spec) == PodWork.Batch);
 
     /// <summary>
     /// Estimates when a Job or rollout will finish at its current rate. Returns null if there is no estimate.

@@ -228,7 +228,7 @@ internal sealed class ScheduledPod
         var view = pod.As<Pod>();
         _isBeingDeleted = view.Metadata.IsBeingDeleted;
         _mayEvict = view.Spec.PreemptionPolicy != "Never" && ReplicaMove.ReplacedBy(view) is null;
-        IsService = view.Spec.RestartPolicy == "Always";
+        IsService = PodWorks.Of(view.Spec) == PodWork.Service;
         ReadyAppUid = view.Metadata.ControllerRef is { Kind: not "Job" } owner && view.IsReady ? owner.Uid : null;
     }
 

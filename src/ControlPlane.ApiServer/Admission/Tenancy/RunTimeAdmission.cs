@@ -49,7 +49,7 @@ internal sealed class RunTimeAdmission(StoredValueValidator values) : AdmissionP
         }
     }
 
-    private static bool RunsToCompletion(JsonObject spec) => spec.Text("restartPolicy") is "Never" or "OnFailure";
+    private static bool RunsToCompletion(JsonObject spec) => PodWorks.Of(spec) == PodWork.Batch;
 
     private static void WarnOfCuts(
         AdmissionRequest request, string path, JsonObject spec, RunTimeLimits limits, bool isDefaultDeadline)

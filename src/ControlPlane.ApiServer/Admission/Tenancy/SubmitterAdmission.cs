@@ -20,7 +20,8 @@ internal sealed class SubmitterAdmission(StoredValueValidator values) : Admissio
 
     public override void Mutate(AdmissionRequest request)
     {
-        if (request.OfferTransaction is not null || request.Object.Text("spec", "restartPolicy") == "Always") return;
+        if (request.OfferTransaction is not null) return;
+        if (PodWorks.Of(request.Object.Object("spec")) == PodWork.Service) return;
         var submitter = request.Caller.IsIn(Caller.Masters) ? InheritedBy(request) : NameOf(request.Caller);
         if (submitter.Length == 0) return;
         request.Object!.Metadata().ObjectOrNew("annotations")[Queue.SubmitterAnnotation] = submitter;
