@@ -111,6 +111,7 @@ internal sealed class Binding(AdmissionChain admission, PodBinding binding, Writ
             ["lastProbeTime"] = null,
             ["lastTransitionTime"] = Timestamps.Format(Context.Now),
         });
+        pod["status"]!["conditions"]!.AsArray().RemoveAll(known => known.Text("type") == WaitCauses.Condition);
         foreach (var claim in ClaimPlacement.Assign(request.View, pod, nodeName)) request.Include(claim);
         Admission.Commit(request);
         return Transaction.PutIf(record.Key, record.Modified, WriteSteps.Encode(pod, Pod.Resource));

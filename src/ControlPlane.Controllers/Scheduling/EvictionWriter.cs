@@ -30,7 +30,7 @@ internal sealed class EvictionWriter(ControllerContext context, UnschedulableRep
                 isDone &= await EvictAsync(state, victim, Claimant.Of(eviction.Pod), cancellationToken);
             }
 
-            await reports.ReportAsync(eviction.Pod, eviction.Message, eviction.Pod.NodeName, cancellationToken);
+            await reports.ReportAsync(state, eviction.Pod, eviction.Reason, eviction.Pod.NodeName, cancellationToken);
         }
 
         foreach (var (task, victims) in decisions.TaskPreemptions)

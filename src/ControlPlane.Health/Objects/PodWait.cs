@@ -5,7 +5,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Health.Objects;
 
-/// <summary>Why a pod has no node, in a few words. Derived from the scheduler's message.</summary>
+/// <summary>Why a pod has no node, in a few words. Derived from what the scheduler has stored.</summary>
 /// <param name="Cause">What a queued pod waits for, or else what is wrong.</param>
 /// <param name="IsQueued">False if waiting cannot fix it.</param>
 /// <param name="IsTooLarge">Whether the cause compares its requests with a bound.</param>
@@ -13,24 +13,23 @@ internal sealed partial record PodWait(string Cause, bool IsQueued, bool IsTooLa
 {
     public const string Turn = "its queue's turn";
 
-    // The first pods of a gang keep this message for half a minute after the others have arrived.
-    private const string Incomplete = "pods at once, and has ";
-
-    // The first match counts. Any other message is about something that no finished pod changes.
-    private static readonly (string Phrase, PodWait Wait)[] Known =
+    // Below version level 8, only the message is stored. The first match counts.
+    private static readonly (string Phrase, WaitCause Cause)[] Phrases =
     [
-        ("It fits no node, even an empty one", new("fits no node", false)),
-        ("has reached its limit", new("capacity under its queue's limit", true)),
-        ("exceed the limit of queue", new("capacity under its queue's limit", true)),
-        ("as it becomes free", new("the rest of its reservation", true)),
-        ("the free capacity is reserved", new("another's reservation to end", true)),
-        ("waits for its turn", new(Turn, true)),
-        ("there is not enough capacity", new("capacity for the whole gang", true)),
-        (Incomplete, new("capacity for the whole gang", true)),
-        ("Insufficient ", new("free capacity", true)),
-        ("Too many pods", new("a free pod slot", true)),
-        ("that it needs is offered to", new("the end of an offer", true)),
-        ("displace a borrower", new("free capacity", true)),
+        ("It fits no node, even an empty one", WaitCause.FitsNoNode),
+        ("It can never start on", WaitCause.GangTooLarge),
+        ("It can never start, because", WaitCause.ExceedsQueueLimit),
+        ("has reached its limit", WaitCause.QueueLimit),
+        ("exceed the limit of queue", WaitCause.QueueLimit),
+        ("as it becomes free", WaitCause.Reserving),
+        ("the free capacity is reserved", WaitCause.Reserved),
+        ("waits for its turn", WaitCause.QueueTurn),
+        ("there is not enough capacity", WaitCause.GangCapacity),
+        ("pods at once, and has ", WaitCause.GangIncomplete),
+        ("Insufficient ", WaitCause.Capacity),
+        ("Too many pods", WaitCause.PodSlot),
+        ("that it needs is offered to", WaitCause.Offer),
+        ("displace a borrower", WaitCause.Borrower),
     ];
 
     [GeneratedRegex("must start ([0-9]{1,9}) pods at once")]
@@ -38,13 +37,26 @@ internal sealed partial record PodWait(string Cause, bool IsQueued, bool IsTooLa
 
     public static string? MessageOf(Pod pod) => pod.Status.Conditions.Find("PodScheduled")?.Message;
 
-    /// <summary>Judges by the message alone.</summary>
+    /// <summary>Judges by the pod alone.</summary>
     public static PodWait Of(Pod pod)
     {
         if (!string.IsNullOrEmpty(pod.Status.NominatedNodeName)) return new("preempted pods to stop", true);
         if (MessageOf(pod) is not { } message) return new("the scheduler", true);
-        var known = Array.Find(Known, one => message.Contains(one.Phrase, StringComparison.Ordinal));
-        return known.Wait ?? new(message, false);
+        return CauseOf(pod) switch
+        {
+            WaitCause.Capacity or WaitCause.Borrower => new("free capacity", true),
+            WaitCause.PodSlot => new("a free pod slot", true),
+            WaitCause.QueueLimit => new("capacity under its queue's limit", true),
+            WaitCause.QueueTurn => new(Turn, true),
+            WaitCause.Reserving => new("the rest of its reservation", true),
+            WaitCause.Reserved => new("another's reservation to end", true),
+            WaitCause.Offer => new("the end of an offer", true),
+            WaitCause.GangCapacity or WaitCause.GangIncomplete => new("capacity for the whole gang", true),
+            WaitCause.FitsNoNode => new("fits no node", false),
+            WaitCause.GangTooLarge => new("its gang does not fit the nodes, even empty ones", false),
+            WaitCause.ExceedsQueueLimit => new("requests more than its queue's limit", false),
+            _ => new(message, false),
+        };
     }
 
     /// <summary>Also compares the requests with the largest node, the pool and the limits of its queues.</summary>
@@ -80,7 +92,15 @@ internal sealed partial record PodWait(string Cause, bool IsQueued, bool IsTooLa
                 new($"requests {resource.Describe(amount)}; {bound} {resource.Format(most)}", false, IsTooLarge: true);
         }
 
-        var lacksMembers = members.Count() < count && message.Contains(Incomplete, StringComparison.Ordinal);
+        var lacksMembers = members.Count() < count && CauseOf(pod) == WaitCause.GangIncomplete;
         return lacksMembers ? new(message, false) : Of(pod);
+    }
+
+    private static WaitCause CauseOf(Pod pod)
+    {
+        if (WaitCauses.Of(pod) is { } stored) return stored;
+        var message = MessageOf(pod) ?? "";
+        var index = Array.FindIndex(Phrases, one => message.Contains(one.Phrase, StringComparison.Ordinal));
+        return index < 0 ? WaitCause.Constraints : Phrases[index].Cause;
     }
 }

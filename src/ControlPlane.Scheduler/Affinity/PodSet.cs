@@ -12,6 +12,9 @@ public class PodSet
     // The same rows as bit masks, keyed by 16-row block.
     private readonly Dictionary<int, int> _rowsIn = [];
 
+    /// <summary>Whether none of them has a node.</summary>
+    public bool IsEmpty => _countOn.Count == 0;
+
     /// <summary>Incremented on every change.</summary>
     internal long Version { get; private set; }
 

@@ -15,12 +15,20 @@ namespace ControlPlane.Scheduler.Rounds;
 public sealed record FitDiagnosis(
     int NodeCount, IReadOnlyDictionary<string, int> Reasons, NearestFit? Nearest, string? Obstacle = null)
 {
+    /// <summary>Whether some node that the pod's constraints admit lacks a resource other than a pod slot.</summary>
+    public bool LacksResources { get; private init; }
+
+    /// <summary>Whether some such node has no free pod slot.</summary>
+    public bool LacksPodSlots { get; private init; }
+
     public static FitDiagnosis Of(NodeTable table, PodClass wanted)
     {
         var reasons = new SortedDictionary<string, int>(StringComparer.Ordinal);
         if (wanted.Constraints.Obstacle is { } obstacle) return new(table.NodeCount, reasons, null, obstacle);
         var closed = InterPodRejections(table, wanted);
         NearestFit? nearest = null;
+        var lacksResources = false;
+        var lacksPodSlots = false;
         for (var row = 0; row < table.RowCount; row++)
         {
             if (table.AttributesOf(row) is not { } facts) continue;
@@ -35,7 +43,12 @@ public sealed record FitDiagnosis(
                 continue;
             }
 
-            foreach (var shortage in fit.Shortages) Count(ReasonOf(shortage));
+            foreach (var shortage in fit.Shortages)
+            {
+                Count(ReasonOf(shortage));
+                if (shortage.Resource == "pods") lacksPodSlots = true;
+                else lacksResources = true;
+            }
         }
 
         // Compute this for the nearest node only, since it scans all nodes.
@@ -44,7 +57,11 @@ public sealed record FitDiagnosis(
             Shortages = [.. nearest.Shortages.Select(shortage =>
                 shortage with { Largest = table.LargestOf(table.ResourceId(shortage.Resource)) })],
         };
-        return new(table.NodeCount, reasons, nearest);
+        return new(table.NodeCount, reasons, nearest)
+        {
+            LacksResources = lacksResources,
+            LacksPodSlots = lacksPodSlots,
+        };
 
         void Count(string reason) => reasons[reason] = reasons.GetValueOrDefault(reason) + 1;
     }

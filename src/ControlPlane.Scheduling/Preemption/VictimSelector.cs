@@ -8,8 +8,8 @@ namespace ControlPlane.Scheduling.Preemption;
 
 /// <summary>A preemption decision: a pod and the victims that must terminate before it fits.</summary>
 /// <param name="Pod">The preempting pod.</param>
-/// <param name="Message">The reason why it was pending.</param>
-internal sealed record PreemptionDecision(ScheduledPod Pod, string Message, IReadOnlyList<ScheduledPod> Victims);
+/// <param name="Reason">Why it was pending, without advice.</param>
+internal sealed record PreemptionDecision(ScheduledPod Pod, PendingReason Reason, IReadOnlyList<ScheduledPod> Victims);
 
 /// <summary>The victims that must terminate before a framework gets an offer for one task.</summary>
 internal sealed record TaskPreemption(TaskNomination Task, IReadOnlyList<ScheduledPod> Victims);
@@ -215,12 +215,12 @@ internal sealed partial class VictimSelector
 
     private PreemptionDecision Nominate(ClusterState state, ScheduledPod pod, SearchResult result)
     {
-        var message = PendingReason.Of(state, pod, _explanations).Text;
+        var reason = PendingReason.OfPreemptor(state, pod, _explanations);
         var victims = Pass.Preempt(result);
         if (result.Rule.Pod.Class != pod.Class) pod.Queue.ChangeClass(pod, result.Rule.Pod.Class);
         Pass.Nominate(pod, result);
         pod.HasPreempted = victims.Count > 0;
-        return new(pod, message, victims);
+        return new(pod, reason, victims);
     }
 
     /// <summary>Returns false if a search, which looks at every running pod, certainly finds no victim.</summary>

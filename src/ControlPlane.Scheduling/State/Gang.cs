@@ -4,6 +4,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Scheduler.Affinity;
 using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Scheduling.State;
@@ -17,6 +18,7 @@ internal sealed class Gang(ResourceKey key)
     private readonly HashSet<ScheduledPod> _assigned = [];
     private readonly HashSet<string> _succeededUids = [];
     private (long Capacity, object Queues) _unschedulableAt;
+    private (long Capacity, int WaitingCount, bool IsTooLarge)? _size;
     private bool _endsTogether;
     private bool _isRestarting;
     private int _minCount = int.MaxValue;
@@ -159,6 +161,7 @@ internal sealed class Gang(ResourceKey key)
         }
 
         Group = group;
+        _size = null;
         var spec = IsComposite ? group?.As<CompositePodGroup>().Spec : group?.As<PodGroup>().Spec;
         var status = IsComposite ? group?.As<CompositePodGroup>().Status : group?.As<PodGroup>().Status;
         _minCount = spec?.MinCount ?? int.MaxValue;
@@ -248,6 +251,32 @@ internal sealed class Gang(ResourceKey key)
     /// <summary>Returns whether the gang did not fit and no capacity has been freed since.</summary>
     public bool IsUnschedulable(ClusterState state) =>
         _unschedulableAt == (state.Nodes.AvailabilityVersion, state.Queues.Tree);
+
+    /// <summary>Returns whether a ready gang would not fit the nodes even if no other pod ran.</summary>
+    public bool IsTooLargeFor(NodeTable nodes)
+    {
+        if (!IsReady) return false;
+        if (_size is var (capacity, count, known) && capacity == nodes.CapacityVersion && count == _waiting.Count)
+        {
+            return known;
+        }
+
+        // A rule that counts running pods can let the gang in once they have finished.
+        var isTooLarge = _waiting.All(pod => pod.Class.Affinity.Rules.All(rule => rule.Pods.IsEmpty))
+            && !First!.Unit.FitsEmptyNodes(nodes);
+        _size = (nodes.CapacityVersion, _waiting.Count, isTooLarge);
+        return isTooLarge;
+    }
+
+    /// <summary>Returns whether a queue's limit is less than the requests of the pods that it starts with.</summary>
+    public bool ExceedsLimitOf(QueueNode queue)
+    {
+        // Adding up pods of different sizes for each pod's message would be quadratic.
+        if (IsComposite || First is not { Class.Requests: var requests }) return false;
+        if (!requests.SequenceEqual(_waiting.Max!.Class.Requests)) return false;
+        return queue.Settings.Limit.Any(
+            limit => Math.BigMul(NodeTable.AmountOf(requests, limit.Resource), MinCount) > limit.Amount);
+    }
 
     public override string ToString() => $"{key.Resource.Kind.Kind} \"{Name}\"";
 

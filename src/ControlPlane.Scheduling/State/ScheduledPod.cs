@@ -27,6 +27,7 @@ internal sealed class ScheduledPod
         Reported = view.Status.Conditions.Find("PodScheduled") is { Status: "False" } condition
             ? condition.Message
             : null;
+        ReportedCause = WaitCauses.Of(view);
         Submitter = view.Metadata.Annotations?.GetValueOrDefault(Api.Kinds.Queues.Queue.SubmitterAnnotation) ?? "";
         Pod = pod;
         Class = podClass;
@@ -135,6 +136,9 @@ internal sealed class ScheduledPod
 
     /// <summary>The message in the pod's PodScheduled condition, or null.</summary>
     public string? Reported { get; set; }
+
+    /// <summary>The cause that was written with it, or null.</summary>
+    public WaitCause? ReportedCause { get; set; }
 
     /// <summary>The time at which that message was written.</summary>
     public TimeSpan ReportedAt { get; set; }

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduling.State;
@@ -30,7 +31,8 @@ internal sealed class ObstacleMessages(ClusterState state)
         // Each turn swaps the obstacles of two queues, and every new text would be a write.
         if (_turns.WaitsForTurn(pod, obstacle))
         {
-            return new(TurnText, $"Wait, or add capacity. Its priority counts only within its queue.{rollout}");
+            return new(WaitCause.QueueTurn, TurnText,
+                $"Wait, or add capacity. Its priority counts only within its queue.{rollout}");
         }
 
         var queue = $"queue \"{pod.Queue.Name}\"";
@@ -58,7 +60,8 @@ internal sealed class ObstacleMessages(ClusterState state)
         }
 
         var exclusion = obstacle == Obstacle.Share && _turns.ExclusionOf(pod.Queue) is { } why ? $" {why}" : "";
-        return new($"Nothing is preempted: {cause}.{exclusion}", $"{cure}.{rollout}");
+        var kind = obstacle == Obstacle.Reservation ? WaitCause.Reserved : WaitCause.Capacity;
+        return new(kind, $"Nothing is preempted: {cause}.{exclusion}", $"{cure}.{rollout}");
     }
 
     // Whoever reads a pod's message may have no access to other namespaces.

@@ -294,6 +294,9 @@ internal sealed partial class ClusterStage : IScenarioTarget
         foreach (var condition in document.Items("status", "conditions"))
         {
             if (condition.Text("reason") is not { Length: > 0 } reason) continue;
+
+            // The message of PodScheduled says the same.
+            if (condition.Text("type") == WaitCauses.Condition) continue;
             facts.Append(' ').AppendJoin(' ', $"{condition.Text("type")}={condition.Text("status")}", reason);
             if (condition.Text("message") is { Length: > 0 } message) facts.Append(": ").Append(message);
         }

@@ -39,7 +39,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         _diagnosedAt = state.SearchVersion;
         var diagnosedCountMax = _explanations.Count + 1 + (DiagnosedNodesMax / (state.Nodes.RowCount + 1));
         var hasMore = false;
-        var due = new List<(ScheduledPod Pod, string Message)>();
+        var due = new List<(ScheduledPod Pod, PendingReason Reason)>();
         var obstacles = new ObstacleMessages(state);
         var fronts = new BacklogFronts(state);
         var reserved = state.Gangs.All.SelectMany(gang => gang.Reserved).Union(state.Reserving);
@@ -61,12 +61,12 @@ internal sealed class UnschedulableReporter(ControllerContext context)
             var isBehind = fronts.IsBehind(pod);
             var reason = PendingReason.Of(state, pod, _explanations, isBehind ? null : obstacles);
             if (isBehind) reason = reason with { Text = $"{reason.Text} {BacklogFronts.Note}" };
-            var isNew = IsNew(pod, reason, isBehind);
+            var isNew = IsNew(pod, reason, isBehind) || (!isBehind && HasNewCause(state, pod, reason));
             pod.Reported = reason.Text;
             pod.ReportedAt = now;
             pod.ReportedVersion = state.Version;
             pod.IsReportProvisional = state.Searches.AwaitsSearch(pod);
-            if (isNew || hasLostNomination) due.Add((pod, reason.ToString()));
+            if (isNew || hasLostNomination) due.Add((pod, reason));
         }
 
         var parallel = new ParallelOptions
@@ -76,7 +76,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         };
         await Parallel.ForEachAsync(due, parallel, async (report, stop) =>
         {
-            await ReportAsync(report.Pod, report.Message, null, stop);
+            await ReportAsync(state, report.Pod, report.Reason, null, stop);
         });
         return hasMore || _line.HasMore || due.Count == ReportsMax;
     }
@@ -84,8 +84,9 @@ internal sealed class UnschedulableReporter(ControllerContext context)
     private static bool IsDue(ClusterState state, ScheduledPod pod, TimeSpan now)
     {
         if (pod.Reported is null) return true;
+        var isCompleted = pod.ReportedCause == WaitCause.GangIncomplete && (pod.Unit.IsReady || pod.IsReserving);
         var isStale = now - pod.ReportedAt >= Interval && pod.ReportedVersion != state.Version;
-        return (isStale || pod.IsReportProvisional) && !state.Searches.AwaitsSearch(pod);
+        return (isStale || isCompleted || pod.IsReportProvisional) && !state.Searches.AwaitsSearch(pod);
     }
 
     private static bool IsNew(ScheduledPod pod, PendingReason reason, bool isBehind)
@@ -96,6 +97,10 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         return pod.Reported?.StartsWith(reason.Text, StringComparison.Ordinal) != true;
     }
 
+    // Below level 8, an earlier leader has stored no cause to compare with.
+    private static bool HasNewCause(ClusterState state, ScheduledPod pod, PendingReason reason) =>
+        pod.ReportedCause != reason.Cause && (pod.ReportedCause is not null || state.HasLevel8);
+
     private static bool HasLostNomination(ScheduledPod pod) => (pod.NodeName is null || pod.IsReserving)
         && pod.NominationClearedAt != pod.Pod.ResourceVersion
         && !string.IsNullOrEmpty(pod.Pod.As<Pod>().Status.NominatedNodeName);
@@ -103,8 +108,12 @@ internal sealed class UnschedulableReporter(ControllerContext context)
     /// <summary>Reports why one pod is pending.</summary>
     /// <param name="nominatedNode">The node on which it is preempting pods, or null.</param>
     public async Task ReportAsync(
-        ScheduledPod pod, string message, string? nominatedNode, CancellationToken cancellationToken)
+        ClusterState state, ScheduledPod pod, PendingReason reason, string? nominatedNode,
+        CancellationToken cancellationToken)
     {
+        var message = reason.ToString();
+        pod.ReportedCause = reason.Cause;
+
         // The events of a large backlog would double its writes, and displace those of other teams.
         if (nominatedNode is not null || pod.Queue.Classes.GetValueOrDefault(pod.Class) <= ReportLine.SmallBacklogMax)
         {
@@ -125,7 +134,9 @@ internal sealed class UnschedulableReporter(ControllerContext context)
             condition["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow());
         }
 
-        var status = new JsonObject { ["conditions"] = new JsonArray(condition) };
+        var conditions = new JsonArray(condition);
+        if (state.HasLevel8) conditions.Add((JsonNode)ConditionOf(pod, reason.Cause));
+        var status = new JsonObject { ["conditions"] = conditions };
         if (nominatedNode is not null) status["nominatedNodeName"] = nominatedNode;
         else if (HasLostNomination(pod))
         {
@@ -147,5 +158,17 @@ internal sealed class UnschedulableReporter(ControllerContext context)
             context.Logger.Rejected(
                 ClusterState.SchedulerName, $"the condition of {pod.Pod.Key}", rejection.Status.Message);
         }
+    }
+
+    private JsonObject ConditionOf(ScheduledPod pod, WaitCause cause)
+    {
+        var condition = new JsonObject { ["type"] = WaitCauses.Condition, ["status"] = "True" };
+        condition["reason"] = cause.ToString();
+        if (WaitCauses.Of(pod.Pod.As<Pod>()) is null)
+        {
+            condition["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow());
+        }
+
+        return condition;
     }
 }

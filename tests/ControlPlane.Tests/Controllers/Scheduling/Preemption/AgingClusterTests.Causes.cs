@@ -1,0 +1,66 @@
+using ControlPlane.Api.Kinds.PodGroups;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Health.Objects;
+
+namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
+
+// What the scheduler publishes about the pods that wait.
+public sealed partial class AgingClusterTests
+{
+    private const string OnePerHost =
+        "'affinity':{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':"
+        + "[{'topologyKey':'host','labelSelector':{'matchLabels':{'app':'ranks'}}}]}}";
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_gang_of_more_pods_than_nodes_can_never_start_until_a_node_is_added(bool hasLevel8)
+    {
+        using var cluster = WithLimits(new SteppedCluster(), "", nodeCount: 3);
+        if (hasLevel8) cluster.Enable("version-level-8");
+        var rank = new App("ranks", "q0", Gpus: 1) { More = $"'restartPolicy':'Never',{OnePerHost}", IsGang = true };
+        cluster.Api.Create(PodGroup.Resource, Given.Parse(
+            "{'metadata':{'name':'ranks','namespace':'q0'},'spec':{'schedulingPolicy':{'gang':{'minCount':4}}}}"));
+        cluster.Add(rank);
+        await cluster.StepAsync();
+        cluster.Add(rank, 3);
+        await cluster.StepAsync();
+
+        Assert.All(cluster.Pending("ranks"), pod =>
+        {
+            Assert.Contains("not enough capacity. It can never start on the current", SteppedCluster.MessageOf(pod));
+            Assert.Equal(hasLevel8 ? WaitCause.GangTooLarge : null, WaitCauses.Of(pod));
+            Assert.False(PodWait.Of(pod).IsQueued);
+        });
+
+        cluster.AddNode("n3", gpus: 1);
+        await cluster.StepAsync();
+        Assert.Equal(4, cluster.Running("ranks").Count(pod => WaitCauses.Of(pod) is null));
+    }
+
+    [Fact]
+    public async Task A_gang_that_only_running_pods_exclude_is_queued()
+    {
+        using var cluster = WithLimits(new SteppedCluster(), "", nodeCount: 2);
+        cluster.Enable("version-level-8");
+        cluster.Add(BacklogCluster.JobOf("ranks", "q0", gpus: 1), node: "n0");
+        cluster.AddGang(new("next", "q0", Gpus: NodeGpus) { More = $"'restartPolicy':'Never',{OnePerHost}" }, 2);
+        await cluster.StepAsync();
+        Assert.All(cluster.Pending("next"), pod => Assert.Equal(WaitCause.GangCapacity, WaitCauses.Of(pod)));
+    }
+
+    [Theory]
+    [InlineData(1, 3, "ExceedsQueueLimit")]
+    [InlineData(3, 1, "ExceedsQueueLimit")]
+    [InlineData(1, 2, "QueueLimit")]
+    [InlineData(2, 1, "QueueLimit")]
+    public async Task Only_what_exceeds_a_limit_by_itself_can_never_start(int size, int gpus, string cause)
+    {
+        using var cluster = WithLimits(new SteppedCluster(), "'limit':{'nvidia.com/gpu':'2'}", nodeCount: 1);
+        cluster.Enable("version-level-8");
+        cluster.Add(BacklogCluster.JobOf("first", "q0", gpus: 1), node: "n0");
+        cluster.AddGang(BacklogCluster.JobOf("next", "q0", gpus), size);
+        await cluster.StepAsync();
+        Assert.Equal(cause, $"{WaitCauses.Of(cluster.Pending("next")[0])}");
+    }
+}
