@@ -28,7 +28,7 @@ internal static class JobTable
         var queue = await store.FindVisibleAsync(new(Queue.Resource, null, queueName), stop);
         var pool = await store.FindPoolAsync(stop);
         var now = TimeProvider.System.GetUtcNow();
-        var rows = JobRow.Of(jobs, events, takesTurns: queue.Text("spec", "order") != "age", now);
+        var rows = JobRow.Of(jobs, events, queue, now);
         rows = rows.ConvertAll(row => row.WithReservation(queue.Object("status", "reservation"), now));
         if (listing.LastCount is { } count) rows = [.. rows.TakeLast(count)];
         if (listing.IsJson)

@@ -29,12 +29,13 @@ internal sealed record WaitingRow(ResourceKey Owner, string QueueName, Pod First
         var lastStarts = new Lazy<Dictionary<(string, string), DateTimeOffset?>>(() => LastStartsIn(cluster));
         var rows = cluster.Queued.GroupBy(UnitOf).Select(pods => Of([.. pods], cluster, reserving))
             .OrderBy(row => row.Owner.Name, StringComparer.Ordinal).ToLookup(row => row.Wait.IsQueued);
+        var queues = cluster.Queues.ToLookup(item => item.Key.Name);
         var line = new List<WaitingRow>();
         foreach (var queue in rows[true].GroupBy(row => row.QueueName))
         {
-            var takesTurns = cluster.QueueAndAncestors(queue.Key).FirstOrDefault().Spec?.Order != "age";
-            var ordered = QueueLine.Order(queue, row => row.First, row => row.User, takesTurns ? LastStartOf : null)
-                .OrderByDescending(row => row.IsReserving).ToList();
+            var order = new QueueLine(queues[queue.Key].FirstOrDefault()?.Object.ToDocument());
+            var ordered = order.Order(queue, row => row.Pods.Select(item => item.Pod!), row => row.User, LastStartOf)
+                .ToList();
             var next = queue.Key == cluster.Pool?.NextQueue ? ordered.FindIndex(row => !row.IsReserving) : -1;
             line.AddRange(ordered.Select((row, index) => row with { Place = index + 1, HasTurn = index == next }));
 

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Health.Jobs;
 
@@ -22,7 +23,7 @@ internal sealed record JobRow(SubmittedJob Job, JobState State)
 {
     public const string Gpu = "nvidia.com/gpu";
 
-    /// <summary>Its position, from 1, among the given jobs that have a task without a node.</summary>
+    /// <summary>Its position, from 1, among the given jobs with a task that waits and can start.</summary>
     public int? Place { get; private init; }
 
     /// <summary>Until the last running task reaches its limit. Null if none runs with one.</summary>
@@ -35,11 +36,11 @@ internal sealed record JobRow(SubmittedJob Job, JobState State)
     public string? Message { get; private init; }
 
     /// <param name="jobs">The jobs of one queue, oldest first.</param>
-    /// <param name="takesTurns">False if the queue has <c>order: age</c>.</param>
+    /// <param name="queue">Their Queue, or null if it is missing or hidden.</param>
     public static List<JobRow> Of(
-        IReadOnlyList<SubmittedJob> jobs, IReadOnlyList<Event> events, bool takesTurns, DateTimeOffset now)
+        IReadOnlyList<SubmittedJob> jobs, IReadOnlyList<Event> events, JsonObject? queue, DateTimeOffset now)
     {
-        var places = LineOf(jobs, takesTurns).Index()
+        var places = LineOf(jobs, queue).Index()
             .ToDictionary(entry => entry.Item.Latest.Metadata.Uid, entry => (int?)entry.Index + 1);
         return [.. jobs.Select(RowOf)];
 
@@ -81,15 +82,15 @@ internal sealed record JobRow(SubmittedJob Job, JobState State)
         return job.Pods.Any(pod => pod.Status.Phase == PodPhase.Running) ? JobState.Running : JobState.Waiting;
     }
 
-    private static IEnumerable<SubmittedJob> LineOf(IReadOnlyList<SubmittedJob> jobs, bool takesTurns)
+    private static IEnumerable<SubmittedJob> LineOf(IReadOnlyList<SubmittedJob> jobs, JsonObject? queue)
     {
         var byUser = jobs.ToLookup(UserOf);
-        var waiting = jobs.Where(job => job.Pods.Any(IsQueued));
-        return QueueLine.Order(waiting, FirstOf, UserOf, takesTurns ? LastStartOf : null);
+        var waiting = jobs.Where(job => FirstOf(job) is { } first && PodWait.Of(first).IsQueued);
+        return new QueueLine(queue).Order(waiting, job => job.Pods.Where(IsQueued), UserOf, LastStartOf);
 
         static string UserOf(SubmittedJob job) => job.User ?? "";
 
-        static Pod FirstOf(SubmittedJob job) => job.Pods.Where(IsQueued).MinBy(pod => pod.Metadata.CreationTimestamp)!;
+        static Pod? FirstOf(SubmittedJob job) => job.Pods.Where(IsQueued).MinBy(pod => pod.Metadata.CreationTimestamp);
 
         DateTimeOffset? LastStartOf(string user) =>
             byUser[user].SelectMany(job => job.Pods).Max(pod => pod.Status.StartTime);

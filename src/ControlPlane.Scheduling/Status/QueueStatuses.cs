@@ -58,7 +58,9 @@ internal static class QueueStatuses
         }
 
         var statuses = tree.All.ToDictionary(node => node.Name, StatusOf);
-        if (state.HasLevel8) AddConditions(statuses, state.Queues);
+        if (!state.HasLevel8) return statuses;
+        AddConditions(statuses, state.Queues);
+        AddLines(statuses, state);
         return statuses;
 
         JsonObject StatusOf(QueueNode node)
@@ -124,6 +126,14 @@ internal static class QueueStatuses
 
     /// <summary>Formats a share as a percentage, such as <c>24.2%</c>.</summary>
     internal static string Percent(double share) => (share * 100).ToString("0.#", CultureInfo.InvariantCulture) + "%";
+
+    private static void AddLines(Dictionary<string, JsonObject> statuses, ClusterState state)
+    {
+        foreach (var queue in state.Queues.All.Where(queue => queue.Node is not null))
+        {
+            if (LineStatus.Of(state, queue) is { Count: > 0 } line) statuses[queue.Name]["line"] = line;
+        }
+    }
 
     private static void AddConditions(Dictionary<string, JsonObject> statuses, QueueMap queues)
     {

@@ -350,7 +350,8 @@ public sealed class JobTests : IDisposable
             """);
         var jobs = SubmittedJob.Group([JobOf("a", "ann"), JobOf("b", "ann"), JobOf("c", "bob")],
             [running, PodOf("a", 0, ""), PodOf("b", 0, ""), PodOf("c", 0, "")]);
-        var rows = JobRow.Of(jobs, [], takesTurns, DateTimeOffset.UnixEpoch.AddSeconds(30));
+        var queue = new JsonObject { ["spec"] = new JsonObject { ["order"] = takesTurns ? "turns" : "age" } };
+        var rows = JobRow.Of(jobs, [], queue, DateTimeOffset.UnixEpoch.AddSeconds(30));
         Assert.Equal(places, string.Join(' ', rows.Select(row => row.Place)));
         Assert.Equal([JobState.Running, JobState.Waiting, JobState.Waiting], rows.Select(row => row.State));
         Assert.Equal(TimeSpan.FromMinutes(1), rows[0].TimeLeft);
@@ -375,7 +376,7 @@ public sealed class JobTests : IDisposable
             """);
         var replacement = PodOf("a", 1, "status: {conditions: [{type: PodScheduled, message: too few}]}");
         var jobs = SubmittedJob.Group([JobOf("a", "ann")], [preempted, replacement]);
-        Assert.Equal(expected, JobRow.Of(jobs, [], takesTurns: true, DateTimeOffset.UnixEpoch).Single().Message);
+        Assert.Equal(expected, JobRow.Of(jobs, [], queue: null, DateTimeOffset.UnixEpoch).Single().Message);
     }
 
     private static Job JobOf(string name, string user) => YamlDocuments.Read($$"""

@@ -132,6 +132,10 @@ internal sealed record QueueStatus
     /// <summary>For a queue with a parent: Ready is false while its pods wait for a missing ancestor.</summary>
     [Field(Since = 8, Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>The work that starts next, in order: UIDs of controllers, or of pods that have none.</summary>
+    [Field(Since = 8)]
+    public IReadOnlyList<string>? Line { get; init; }
 }
 
 /// <summary>The capacity that all queues share.</summary>

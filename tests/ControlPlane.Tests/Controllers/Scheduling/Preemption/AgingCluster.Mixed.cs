@@ -1,5 +1,8 @@
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Views;
+using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
@@ -10,7 +13,7 @@ internal sealed partial class AgingCluster
     private readonly HashSet<string> _wholeGangs = [];
     private bool _keepsGangsWhole;
 
-    /// <summary>Whether each rest is compared with <c>plan</c>.</summary>
+    /// <summary>Whether each rest is compared with <c>plan</c> and the other views.</summary>
     public bool ChecksPlan { get; init; }
 
     private static bool IsCompanion(Pod victim) =>
@@ -89,6 +92,22 @@ internal sealed partial class AgingCluster
         if (state.Queues.All.SelectMany(queue => queue.Assigned).Any(pod => pod.IsPromotedBorrower)) return;
         var started = _cluster.Plan().FirstOrDefault(pod => pod.NodeName is not null);
         Check(started is null, $"{started?.Pod.Name} waits, but is planned on {started?.NodeName}");
+    }
+
+    // A stored cause reads like the parsed message of level 7, and the line has only what waits.
+    private void CheckViewsAtRest()
+    {
+        var pending = _cluster.Pods.Where(pod => !pod.IsBound).ToList();
+        foreach (var pod in pending)
+        {
+            Check(WaitCauses.Of(pod) is not null, $"{pod.Metadata.Name} waits without a cause");
+            var conditions = pod.Status.Conditions.RemoveAll(one => one.Type == WaitCauses.Condition);
+            var parsed = PodWait.Of(pod with { Status = pod.Status with { Conditions = conditions } });
+            Check(!PodWait.Of(pod).IsQueued || parsed == PodWait.Of(pod), $"{pod.Metadata.Name}: {parsed}");
+        }
+
+        var entries = _cluster.Api.All(Queue.Resource).SelectMany(queue => queue.ToDocument().Texts("status", "line"));
+        Check(!entries.Except(pending.Select(QueueLineEntry.Of)).Any(), "a line has work that does not wait");
     }
 
     private bool RestartsAsWhole(App app) => _keepsGangsWhole && _wholeGangs.Contains(app.Name);

@@ -104,7 +104,9 @@ internal sealed partial class AgingCluster : IDisposable
             await SettleAsync();
             if (_isMixed) await SettleStatefulSetsAsync();
             CheckRest();
-            if (ChecksPlan) CheckPlanAtRest();
+            if (!ChecksPlan) continue;
+            CheckPlanAtRest();
+            CheckViewsAtRest();
         }
     }
 

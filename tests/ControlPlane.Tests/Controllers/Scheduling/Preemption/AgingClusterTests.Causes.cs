@@ -1,5 +1,8 @@
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Health.Jobs;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
@@ -36,6 +39,26 @@ public sealed partial class AgingClusterTests
         cluster.AddNode("n3", gpus: 1);
         await cluster.StepAsync();
         Assert.Equal(4, cluster.Running("ranks").Count(pod => WaitCauses.Of(pod) is null));
+    }
+
+    [Fact]
+    public async Task The_line_starts_with_the_holder_and_leaves_out_what_can_never_start()
+    {
+        using var cluster = WithLimits(new SteppedCluster(), "'limit':{'cpu':'20'}", nodeCount: 2);
+        cluster.Enable("version-level-8");
+        cluster.Add(BacklogCluster.JobOf("busy", "q0", NodeGpus), node: "n0");
+        cluster.Add(BacklogCluster.JobOf("huge", "q0", gpus: 1) with { Cpu = 21, IsOwned = true });
+        cluster.Time.Advance(TimeSpan.FromSeconds(1));
+        cluster.AddGang(BacklogCluster.JobOf("ranks", "q0", NodeGpus) with { IsOwned = true }, 2);
+        await cluster.StepAsync();
+        cluster.Add(BacklogCluster.JobOf("sweep", "q0", gpus: 1) with { IsOwned = true }, 3);
+        await cluster.StepAsync();
+        cluster.WriteQueueStatuses();
+
+        var queue = cluster.Api.Find(new(Queue.Resource, null, "q0"))!.ToDocument();
+        Assert.Equal(["ranks", "sweep"], queue.Texts("status", "line"));
+        string[] jobs = ["sweep", "ranks"];
+        Assert.Equal(["ranks", "sweep"], new QueueLine(queue).Order(jobs, cluster.Pending, _ => "", _ => null));
     }
 
     [Fact]
