@@ -27,6 +27,19 @@ public enum HolderKind
     Running,
 }
 
+/// <summary>What is lost with a victim, from the least to the most.</summary>
+public enum VictimLoss
+{
+    /// <summary>A controller replaces it.</summary>
+    Replaced,
+
+    /// <summary>Nothing replaces it.</summary>
+    Final,
+
+    /// <summary>The pods that it owns are deleted with it.</summary>
+    WithDependents,
+}
+
 /// <summary>A holder of capacity on a node, as a potential preemption victim.</summary>
 /// <param name="Holder">The caller's record of the pod or offer.</param>
 /// <param name="Row">Negative if its node is not in the table.</param>
@@ -54,6 +67,8 @@ public sealed record VictimCandidate(
 
     /// <summary>Whether the preemptor must wait for its time limit, rather than take it for a share.</summary>
     public bool KeepsTurn { get; init; }
+
+    public VictimLoss Loss { get; init; }
 
     /// <summary>The ready pods of its app. Null unless it is one of them.</summary>
     public ReadyPods? App { get; init; }

@@ -5,8 +5,8 @@ namespace ControlPlane.Scheduler.Preemption;
 /// <summary>Orders victims by the harm that preempting them does.</summary>
 /// <remarks>
 /// Capacity without a running pod goes first. Then come other queues, by lowest tier and largest share, and only then
-/// the pod's own, whose victim's replacement would preempt in turn. Among those, the lowest priority goes first, and an
-/// app's last ready pod last.
+/// the pod's own, whose victim's replacement would preempt in turn. Among those, the lowest priority goes first, then
+/// the least <see cref="VictimLoss"/>, and an app's last ready pod last.
 /// </remarks>
 internal sealed class VictimCosts(PreemptionRule rule)
 {
@@ -80,6 +80,7 @@ internal sealed class VictimCosts(PreemptionRule rule)
         loss = (loss << 2) + (QueueTier.Preemptible - (victim.Queue?.Tier ?? QueueTier.Standard));
         loss = (loss << 12) + Math.Max(0, LevelMax - level);
         loss = (loss << 32) + ((long)victim.Priority - int.MinValue);
+        loss = (loss << 2) + (long)victim.Loss;
         return loss << 1;
     }
 }

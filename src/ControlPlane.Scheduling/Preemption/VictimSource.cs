@@ -101,8 +101,15 @@ internal sealed class VictimSource : IVictimSource
             CompanionCount = Groups.Has(pod) ? pod.Gang!.DisruptedWith!.AssignedCount - 1 : 0,
             UnitSize = _preemptor.IsService ? 1 : GangTurns.UnitSizeOf(_state, pod),
             KeepsTurn = !_preemptor.IsService && TimeLimits.IsWithinMaximum(pod, _state.Usage.Now),
+            Loss = kind > HolderKind.Nomination && _state.Features.RefinesVictims ? LossOf(pod) : VictimLoss.Replaced,
             App = kind > HolderKind.Nomination ? _pass.Apps.Of(pod) : null,
         };
+    }
+
+    private static VictimLoss LossOf(ScheduledPod pod)
+    {
+        if (pod.Queue.HasDependents(pod)) return VictimLoss.WithDependents;
+        return pod.HasController ? VictimLoss.Replaced : VictimLoss.Final;
     }
 
     private HolderKind? KindOf(ScheduledPod pod)

@@ -15,6 +15,9 @@ internal sealed class PodQueue(string name, QueueNode? node)
 
     private readonly Dictionary<PodClass, int> _classes = [];
 
+    // By the UID of a pod, the number of assigned pods that it owns.
+    private readonly Dictionary<string, int> _dependentCounts = [];
+
     public string Name => name;
 
     public QueueNode? Node => node;
@@ -69,12 +72,20 @@ internal sealed class PodQueue(string name, QueueNode? node)
     public void AddAssigned(ScheduledPod pod)
     {
         _assigned.Add(pod);
+        CountDependent(pod, 1);
         HasSubmitters |= pod.Submitter.Length > 0;
         if (pod.Phase != SchedulingPhase.Nominated) Turns.OnStarted(pod);
     }
 
     /// <summary>Removes a pod that had a node.</summary>
-    public void RemoveAssigned(ScheduledPod pod) => _assigned.Remove(pod);
+    public void RemoveAssigned(ScheduledPod pod)
+    {
+        _assigned.Remove(pod);
+        CountDependent(pod, -1);
+    }
+
+    /// <summary>Returns whether a pod owns one that has a node.</summary>
+    public bool HasDependents(ScheduledPod pod) => _dependentCounts.ContainsKey(pod.Pod.Uid);
 
     public void Add(ScheduledPod pod)
     {
@@ -92,6 +103,14 @@ internal sealed class PodQueue(string name, QueueNode? node)
         Count(pod, -1);
         pod.Class = next;
         Count(pod, 1);
+    }
+
+    private void CountDependent(ScheduledPod pod, int change)
+    {
+        if (pod.OwnerPodUid is not { } uid) return;
+        var count = _dependentCounts.GetValueOrDefault(uid) + change;
+        if (count == 0) _dependentCounts.Remove(uid);
+        else _dependentCounts[uid] = count;
     }
 
     private void Count(ScheduledPod pod, int change)

@@ -27,6 +27,7 @@ internal sealed class ScheduledPod
         Reported = view.Status.Conditions.Find("PodScheduled") is { Status: "False" } condition
             ? condition.Message
             : null;
+        OwnerPodUid = view.Metadata.OwnerReferences?.FirstOrDefault(owner => owner.Kind == "Pod")?.Uid;
         ReportedCause = WaitCauses.Of(view);
         Submitter = view.Metadata.Annotations?.GetValueOrDefault(Api.Kinds.Queues.Queue.SubmitterAnnotation) ?? "";
         Pod = pod;
@@ -58,6 +59,12 @@ internal sealed class ScheduledPod
 
     /// <summary>The user who submitted it, or "" if none is recorded.</summary>
     public string Submitter { get; }
+
+    /// <summary>The UID of the pod that owned it when it was first observed, or null.</summary>
+    public string? OwnerPodUid { get; }
+
+    /// <summary>Whether a controller would replace it.</summary>
+    public bool HasController { get; private set; }
 
     public int Priority { get; private set; }
 
@@ -233,6 +240,7 @@ internal sealed class ScheduledPod
         _isBeingDeleted = view.Metadata.IsBeingDeleted;
         _mayEvict = view.Spec.PreemptionPolicy != "Never" && ReplicaMove.ReplacedBy(view) is null;
         IsService = PodWorks.Of(view.Spec) == PodWork.Service;
+        HasController = view.Metadata.ControllerRef is not null;
         ReadyAppUid = view.Metadata.ControllerRef is { Kind: not "Job" } owner && view.IsReady ? owner.Uid : null;
     }
 

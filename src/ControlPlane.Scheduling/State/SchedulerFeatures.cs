@@ -15,6 +15,8 @@ internal readonly struct SchedulerFeatures(ClusterSettings settings)
 
     public bool KeepsGangsWhole { get; } = settings.IsEnabled(ClusterFeature.WholeGangs);
 
+    public bool RefinesVictims { get; } = settings.IsEnabled(ClusterFeature.VictimChoice);
+
     public bool RecordsUsers { get; } = settings.IsEnabled(ClusterFeature.UsageByUser);
 
     public bool AllowsLevel7 { get; } = settings.IsEnabled(ClusterFeature.VersionLevel7);

@@ -177,6 +177,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Accept a Queue whose parent is missing, and let its pods wait for that parent",
         check: "New pods of a queue whose parent was deleted then wait. `status` lists those queues");
 
+    internal static ClusterFeature VictimChoice { get; } = Add(ProductRelease.V07, "victim-choice",
+        "Preempt pods that nothing replaces last, and on a different node for each replica",
+        check: "Replicas that preempt can take more victims than before");
+
     internal static ClusterFeature RestoreSpace { get; } = Add(ProductRelease.V07, "restore-space",
         "Restore a volume only to a node that has enough free disk space",
         check: "A restore fails if no node has it. Name a node whose file system compresses files with `--node`");

@@ -1,0 +1,54 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
+
+/// <summary>Which pods of one queue and priority are preempted, with and without the feature.</summary>
+[Trait("FeatureOff", "victim-choice"), Trait("FeatureOn", "victim-choice")]
+public sealed class VictimChoiceTests : IDisposable
+{
+    private static readonly App Urgent = new("urgent", "team") { PriorityClass = "high", IsOwned = true };
+
+    private readonly SteppedCluster _cluster = new();
+
+    public VictimChoiceTests() => _cluster.AddQueue("team");
+
+    public void Dispose() => _cluster.Dispose();
+
+    [Theory]
+    [InlineData(false, "notebook-001")]
+    [InlineData(true, "worker-001")]
+    public async Task A_pod_that_nothing_replaces_goes_after_an_apps_last_ready_pod(bool isEnabled, string victim)
+    {
+        if (isEnabled) _cluster.Enable("victim-choice");
+        _cluster.AddNode("n", cpu: 2);
+        _cluster.Add(new("notebook", "team"), node: "n");
+        _cluster.Time.Advance(TimeSpan.FromMinutes(1));
+        _cluster.Add(new("worker", "team") { IsOwned = true }, node: "n");
+        var ready = Given.Parse("{'status':{'phase':'Running','conditions':[{'type':'Ready','status':'True'}]}}");
+        _cluster.Api.Patch(SteppedCluster.KeyOf(_cluster.Running("worker")[0]), ready, "status");
+
+        _cluster.Add(Urgent);
+        await _cluster.StepAsync();
+        Assert.Equal(victim, Assert.Single(_cluster.Terminating).Metadata.Name);
+    }
+
+    [Theory]
+    [InlineData(false, "driver-001")]
+    [InlineData(true, "executor-001")]
+    public async Task An_owner_goes_after_what_it_owns(bool isEnabled, string victim)
+    {
+        if (isEnabled) _cluster.Enable("victim-choice");
+        _cluster.AddNode("n", cpu: 2);
+        _cluster.Add(new("driver", "team") { IsOwned = true }, node: "n");
+        var executor = new App("executor", "team").PodDocument("executor-001");
+        executor["spec"]!["nodeName"] = "n";
+        executor["metadata"]!["ownerReferences"] = new JsonArray(Given.Parse(
+            $"{{'apiVersion':'v1','kind':'Pod','name':'driver-001','uid':'{_cluster.Pods[0].Metadata.Uid}'}}"));
+        _cluster.Api.Create(Pod.Resource, executor);
+
+        _cluster.Add(Urgent);
+        await _cluster.StepAsync();
+        Assert.Equal(victim, Assert.Single(_cluster.Terminating).Metadata.Name);
+    }
+}
