@@ -18,6 +18,8 @@ public class PodSet
     /// <summary>Incremented on every change.</summary>
     internal long Version { get; private set; }
 
+    public bool IsOn(int row) => _countOn.ContainsKey(row);
+
     internal void Add(int row, int change)
     {
         Version++;

@@ -53,6 +53,9 @@ internal sealed class VictimCosts(PreemptionRule rule)
         return ((Int128)protectedCount << 96) + ((Int128)worst << 32) + podCount;
     }
 
+    /// <summary>Returns the number of violated budgets in a result of <see cref="RankOf"/>.</summary>
+    public static int ViolationsIn(Int128 rank) => (int)(rank >> 96);
+
     private static int Compare((long Loss, VictimCandidate Victim) left, (long Loss, VictimCandidate Victim) right)
     {
         var order = left.Loss.CompareTo(right.Loss);

@@ -83,6 +83,12 @@ public sealed class VictimSearch
         var best = costs.CheapestOf(rows, _table.Versions, CostOf);
         var affinity = _rule.Pod.Class.Affinity;
         if (best < 0 || !affinity.HasPreferences) return best;
+        if (RowsApartFromReplicas(rows, costs, best) is { } apart)
+        {
+            rows = apart;
+            best = costs.CheapestOf(rows, _table.Versions, CostOf);
+        }
+
         var cheapest = new byte[rows.Length];
         for (var row = 0; row < _table.RowCount; row++)
         {
@@ -91,6 +97,24 @@ public sealed class VictimSearch
 
         PreferenceScoring.RetainBest(affinity, cheapest, _table.RowCount);
         return costs.CheapestOf(cheapest, _table.Versions, CostOf);
+    }
+
+    /// <summary>Returns the possible rows without a replica, if there are any and the best row has one.</summary>
+    private byte[]? RowsApartFromReplicas(byte[] rows, RowCosts costs, int best)
+    {
+        var affinity = _rule.Pod.Class.Affinity;
+        if (!_source.SpreadsReplicas || affinity.HasOwnPreferences) return null;
+        if (affinity.Replicas?.IsOn(best) != true) return null;
+        byte[]? apart = null;
+        var violationCount = VictimCosts.ViolationsIn(costs[best].Rank);
+        for (var row = 0; row < _table.RowCount; row++)
+        {
+            if (!RowBits.Has(rows, row) || costs[row].Rank == RowCost.Infeasible) continue;
+            if (affinity.Replicas.IsOn(row) || VictimCosts.ViolationsIn(costs[row].Rank) > violationCount) continue;
+            RowBits.Set(apart ??= new byte[rows.Length], row, true);
+        }
+
+        return apart;
     }
 
     private RowCost CostOf(int row)

@@ -31,6 +31,8 @@ internal sealed class VictimSource : IVictimSource
 
     public bool GuaranteeOverridesBudgets => _state.IsolatesTenants;
 
+    public bool SpreadsReplicas => _state.Features.RefinesVictims;
+
     public void AddHoldersOn(int row, List<VictimCandidate> holders)
     {
         var name = _state.Nodes.AttributesOf(row)!.Name;

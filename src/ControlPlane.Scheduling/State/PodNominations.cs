@@ -124,6 +124,7 @@ internal sealed class PodNominations(ClusterState state, RoundPlacer placer)
             return false;
         }
 
+        if (WouldJoinReplica(pod)) return false;
         var trial = new Trial(state);
         trial.Lift([pod]);
         if (placer.Place([new QueueBacklog(queue, [pod.Class])], [[pod]], 1).Count > 0)
@@ -135,6 +136,14 @@ internal sealed class PodNominations(ClusterState state, RoundPlacer placer)
         trial.Discard();
         pod.Class.MarkUnschedulable(state.Nodes);
         return false;
+    }
+
+    // The first victim to exit can free enough for all replicas, whose own victims would then have stopped in vain.
+    private bool WouldJoinReplica(ScheduledPod pod)
+    {
+        if (!state.Features.RefinesVictims || pod.IsReserving) return false;
+        if (pod.Class.Affinity.Replicas is not { } replicas) return false;
+        return state.Preview(pod.Class) is var row and not BestFit.None && replicas.IsOn(row);
     }
 
     private List<ScheduledPod> PlaceElsewhere(Gang gang)

@@ -51,4 +51,29 @@ public sealed class VictimChoiceTests : IDisposable
         await _cluster.StepAsync();
         Assert.Equal(victim, Assert.Single(_cluster.Terminating).Metadata.Name);
     }
+
+    [Theory]
+    [InlineData(false, 1)]
+    [InlineData(true, 3)]
+    public async Task Replicas_take_their_victims_on_different_nodes(bool isEnabled, int nodeCount)
+    {
+        _cluster.Enable("spread-replicas");
+        if (isEnabled) _cluster.Enable("victim-choice");
+        for (var node = 0; node < 4; node++)
+        {
+            _cluster.AddNode($"n{node}", cpu: 4);
+            _cluster.Add(new("large", "team", Cpu: 4), node: $"n{node}");
+        }
+
+        _cluster.Add(Urgent, 3);
+        await _cluster.StepAsync();
+        while (_cluster.Terminating is [var first, ..])
+        {
+            _cluster.Finish(first);
+            await _cluster.StepAsync();
+        }
+
+        var nodes = _cluster.Running("urgent").ConvertAll(pod => pod.Spec.NodeName);
+        Assert.Equal((3, nodeCount, nodeCount), (nodes.Count, nodes.Distinct().Count(), _cluster.VictimCount));
+    }
 }
