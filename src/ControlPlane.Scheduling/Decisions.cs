@@ -14,7 +14,7 @@ internal sealed record Decisions
     public List<ScheduledPod> Placed { get; init; } = [];
 
     /// <summary>The terminating pods whose grace period must be cut.</summary>
-    public List<(ScheduledPod Borrower, Claimant Claimant)> Overdue { get; init; } = [];
+    public List<GraceCut> Overdue { get; init; } = [];
 
     /// <summary>The pods to nominate, and their victims.</summary>
     public List<PreemptionDecision> Preemptions { get; init; } = [];

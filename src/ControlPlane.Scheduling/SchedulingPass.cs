@@ -85,7 +85,7 @@ internal sealed class SchedulingPass(ClusterState state)
             if (placed.Count > 0 || state.Offers.Unpublished.Count == offerCount) return decisions;
         }
 
-        // 4. Cut the grace periods that delay a guarantee.
+        // 4. Cut the grace periods that delay a guarantee, or outlast a queue's maximum.
         decisions = decisions with { Overdue = GraceCap.Overdue(state) };
         if (!IsSearchDue()) return decisions;
         if (!maySearch) return decisions with { Search = SearchOutcome.Postponed };

@@ -92,12 +92,12 @@ internal sealed class EvictionWriter(ControllerContext context, UnschedulableRep
 
     private async Task CapGracePeriodsAsync(Decisions decisions, CancellationToken cancellationToken)
     {
-        foreach (var (borrower, claimant) in decisions.Overdue)
+        foreach (var (pod, seconds, cause) in decisions.Overdue)
         {
-            if (!await DeleteAsync(borrower, GraceCap.Seconds, cancellationToken)) continue;
-            borrower.IsGraceCapped = true;
-            Record(borrower, $"Grace period cut to {GraceCap.Seconds} s: " + (borrower.Class.IsRevocable
-                ? "it runs on revocable capacity" : $"queue \"{claimant.Guarantee}\" needs its guaranteed capacity"));
+            if (!await DeleteAsync(pod, seconds, cancellationToken)) continue;
+            pod.CutGraceSeconds = seconds;
+            var reason = seconds == GraceCap.Seconds ? "Preempted" : "Killing";
+            Record(pod, $"Grace period cut to {seconds} s: {cause}", reason);
         }
     }
 

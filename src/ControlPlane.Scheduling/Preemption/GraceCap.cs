@@ -1,12 +1,18 @@
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Preemption;
 
+/// <summary>A terminating pod whose grace period must be shortened.</summary>
+/// <param name="Cause">Why, for its event.</param>
+internal sealed record GraceCut(ScheduledPod Pod, long Seconds, string Cause);
+
 /// <summary>
 /// Bounds the time for which a borrower's grace period delays another queue's guarantee. That includes pods which their
 /// owner deleted, or could otherwise hold capacity indefinitely. A revocable pod has the same bound toward everyone.
+/// A queue's maximum run time sets a longer bound, which admission can apply only to a pod's spec.
 /// </summary>
 internal static class GraceCap
 {
@@ -17,13 +23,24 @@ internal static class GraceCap
         MustYield(victim, preemptor) && victim.Pod.As<Pod>().Spec.TerminationGracePeriodSeconds > Seconds
             ? Seconds : null;
 
+    /// <summary>Returns the grace periods to cut, each to its lowest bound.</summary>
+    public static List<GraceCut> Overdue(ClusterState state) => state.Terminating.Count == 0
+        ? [] : [.. OfBorrowers(state).Concat(BeyondMaximum(state)).DistinctBy(cut => cut.Pod)];
+
+    private static bool Exceeds(ScheduledPod pod, long seconds) =>
+        (pod.CutGraceSeconds ?? pod.Pod.As<Pod>().Metadata.DeletionGracePeriodSeconds) > seconds;
+
+    private static IEnumerable<GraceCut> BeyondMaximum(ClusterState state) =>
+        from pod in state.Features.BoundsGracePeriods ? state.Terminating : []
+        where pod.Queue.RunTimeMaxSeconds is not null && !pod.IsService && Exceeds(pod, RunTimeLimits.GraceSecondsMax)
+        select new GraceCut(pod, RunTimeLimits.GraceSecondsMax, $"queue \"{pod.Queue.Name}\" has a maximum run time");
+
     /// <summary>Returns the terminating borrowers whose grace period a guaranteed pod is waiting out.</summary>
-    public static List<(ScheduledPod Borrower, Claimant Claimant)> Overdue(ClusterState state)
+    private static List<GraceCut> OfBorrowers(ClusterState state)
     {
-        if (!(state.IsolatesTenants || state.Reclaims) || state.Terminating.Count == 0) return [];
+        if (!(state.IsolatesTenants || state.Reclaims)) return [];
         var tree = state.Queues.Tree;
-        var slow = state.Terminating.Where(pod => !pod.IsGraceCapped
-            && pod.Pod.As<Pod>().Metadata.DeletionGracePeriodSeconds > Seconds
+        var slow = state.Terminating.Where(pod => Exceeds(pod, Seconds)
             && tree.FindGuarantee(pod.Queue.Node, pod.Class.Requests, isAllocated: true) is null).ToList();
         if (slow.Count == 0) return [];
         var nominated = state.InFlight(SchedulingPhase.Nominated)
@@ -44,7 +61,9 @@ internal static class GraceCap
                let claimant = byNode[borrower.NodeName].Concat(underLimit.Select(one => one.Claimant))
                    .FirstOrDefault(one => MustYield(borrower, one))
                where claimant is not null
-               select (borrower, claimant),
+               select new GraceCut(borrower, Seconds, borrower.Class.IsRevocable
+                   ? "it runs on revocable capacity"
+                   : $"queue \"{claimant.Guarantee}\" needs its guaranteed capacity"),
         ];
     }
 

@@ -129,8 +129,8 @@ internal sealed class ScheduledPod
     /// <summary>The name of the queue whose guarantee it claimed in its last victim search, or null.</summary>
     public string? Guarantee { get; set; }
 
-    /// <summary>Whether the scheduler has capped its grace period for another queue's guarantee.</summary>
-    public bool IsGraceCapped { get; set; }
+    /// <summary>The grace period to which the scheduler has cut its deletion, or null.</summary>
+    public long? CutGraceSeconds { get; set; }
 
     /// <summary>Whether its resources will be freed without further action.</summary>
     public bool IsTerminating => IsVictim || (_isBeingDeleted && !IsVacated);

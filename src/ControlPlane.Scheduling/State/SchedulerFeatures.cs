@@ -17,6 +17,8 @@ internal readonly struct SchedulerFeatures(ClusterSettings settings)
 
     public bool RefinesVictims { get; } = settings.IsEnabled(ClusterFeature.VictimChoice);
 
+    public bool BoundsGracePeriods { get; } = settings.IsEnabled(ClusterFeature.QueueBounds);
+
     public bool RecordsUsers { get; } = settings.IsEnabled(ClusterFeature.UsageByUser);
 
     public bool AllowsLevel7 { get; } = settings.IsEnabled(ClusterFeature.VersionLevel7);

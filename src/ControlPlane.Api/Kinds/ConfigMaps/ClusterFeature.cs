@@ -181,6 +181,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Preempt pods that nothing replaces last, and on a different node for each replica",
         check: "Replicas that preempt can take more victims than before");
 
+    internal static ClusterFeature QueueBounds { get; } = Add(ProductRelease.V07, "queue-bounds",
+        "Apply a queue's limit to other schedulers' pods, and its maximum run time to every deletion",
+        check: "Another scheduler's binding beyond a limit is rejected");
+
     internal static ClusterFeature RestoreSpace { get; } = Add(ProductRelease.V07, "restore-space",
         "Restore a volume only to a node that has enough free disk space",
         check: "A restore fails if no node has it. Name a node whose file system compresses files with `--node`");
