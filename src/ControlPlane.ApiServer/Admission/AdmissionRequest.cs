@@ -48,6 +48,9 @@ internal class AdmissionRequest(AdmissionTarget target, Caller caller, StoreView
     /// <summary>The stored object for an update or a delete; otherwise null. Must not be modified.</summary>
     public JsonObject? OldObject { get; init; }
 
+    /// <summary>For the commit of a binding, the bound pod if it names another scheduler. Otherwise null.</summary>
+    public JsonObject? ForeignPod { get; set; }
+
     /// <summary>The revision of <see cref="OldObject"/>, or 0. Its document may lack a resourceVersion.</summary>
     public long OldRevision { get; init; }
 

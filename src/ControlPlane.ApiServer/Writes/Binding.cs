@@ -113,6 +113,7 @@ internal sealed class Binding(AdmissionChain admission, PodBinding binding, Writ
         });
         pod["status"]!["conditions"]!.AsArray().RemoveAll(known => known.Text("type") == WaitCauses.Condition);
         foreach (var claim in ClaimPlacement.Assign(request.View, pod, nodeName)) request.Include(claim);
+        if (spec.Text("schedulerName") is not ("" or "default-scheduler")) request.ForeignPod = pod;
         Admission.Commit(request);
         return Transaction.PutIf(record.Key, record.Modified, WriteSteps.Encode(pod, Pod.Resource));
     }
@@ -148,6 +149,10 @@ internal sealed class Binding(AdmissionChain admission, PodBinding binding, Writ
         var spec = JsonSearch.Find(pod, "spec"u8);
         var status = JsonSearch.FindBehind(pod, spec, "status"u8);
         if (!spec.StartsWith("{\""u8) || !status.StartsWith("{\""u8)) return null;
+
+        // Admission checks another scheduler's pod against its queue's limit.
+        var scheduler = JsonSearch.Find(spec, "schedulerName"u8);
+        if (!scheduler.IsEmpty && !scheduler.SequenceEqual("\"default-scheduler\""u8)) return null;
         var inSpec = JsonSearch.EndOf(pod, spec) - 1;
         var inStatus = JsonSearch.EndOf(pod, status) - 1;
         if (inStatus < inSpec) return null;

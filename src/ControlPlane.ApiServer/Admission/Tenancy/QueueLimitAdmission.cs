@@ -18,10 +18,10 @@ namespace ControlPlane.ApiServer.Admission.Tenancy;
 
 /// <summary>
 /// Applies queue limits and guarantees to the two writes that take capacity without the scheduler: creating a pod with
-/// <c>spec.nodeName</c>, and resizing a bound pod.
+/// <c>spec.nodeName</c>, and resizing a bound pod. The limits also apply to the bindings of other schedulers.
 /// </summary>
 /// <remarks>
-/// It counts the queue's bound pods and open offers in the store, which is affordable because both writes are rare. A
+/// It counts the queue's bound pods and open offers in the store, which is affordable because these writes are rare. A
 /// round that the scheduler commits at the same moment is not counted.
 /// </remarks>
 internal sealed class QueueLimitAdmission(StoredValueValidator values) : AdmissionPlugin
@@ -29,13 +29,16 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
     private const string Gpu = "nvidia.com/gpu";
 
     public override bool Handles(in AdmissionTarget target) =>
-        target.Resource == Pod.Resource && (target.CreatesObject || target.Subresource == "resize");
+        target.Resource == Pod.Resource && (target.CreatesObject || target.Subresource is "resize" or "binding");
+
+    // A binding's fast path leaves out the pods of other schedulers.
+    public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => target.Subresource != "binding";
 
     public override void Commit(AdmissionRequest request)
     {
         // The scheduler has charged the offer to the queue.
         if (request.OfferTransaction is not null) return;
-        if (request.Object.Text("spec", "nodeName").Length == 0 || request.NamespaceRecord is not { } home) return;
+        if (PodOf(request).Text("spec", "nodeName").Length == 0 || request.NamespaceRecord is not { } home) return;
         var queues = values.All<Queue>(request.View, null).ToDictionary(found => found.Object.Metadata.Name);
         foreach (var name in AncestryOf(QueueOf(home)))
         {
@@ -47,6 +50,7 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
             request.LockKey = "/queues";
         }
 
+        if (request.ForeignPod is not null) return;
         foreach (var name in queues.Keys.Except(AncestryOf(QueueOf(home))))
         {
             if (queues[name].Object.Spec.Guarantee is { Count: > 0 } guarantee
@@ -71,11 +75,17 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
         }
     }
 
+    private static JsonObject? PodOf(AdmissionRequest request)
+    {
+        if (request.Subresource != "binding") return request.Object;
+        return request.ForeignPod is { } pod && request.View.IsEnabled(ClusterFeature.QueueBounds) ? pod : null;
+    }
+
     private static void RequireWithinLimit(
         AdmissionRequest request, string queue, Dictionary<string, Quantity> limit, Dictionary<string, Quantity> used)
     {
         var before = DemandOf(request.OldObject);
-        var after = DemandOf(request.Object);
+        var after = DemandOf(PodOf(request));
         foreach (var (resource, max) in limit)
         {
             var increase = after.GetValueOrDefault(resource) - before.GetValueOrDefault(resource);
@@ -121,8 +131,11 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
         Quantity IncreaseOf(string name) => after.GetValueOrDefault(name) - before.GetValueOrDefault(name);
     }
 
-    private static string RemedyOf(AdmissionRequest request) =>
-        "Request less" + (request.OldObject is null ? ", or omit spec.nodeName so that the pod can wait" : "");
+    private static string RemedyOf(AdmissionRequest request)
+    {
+        if (request.ForeignPod is not null) return "Request less, or omit spec.schedulerName so that the pod can wait";
+        return "Request less" + (request.OldObject is null ? ", or omit spec.nodeName so that the pod can wait" : "");
+    }
 
     private Dictionary<string, Quantity> UsageOf(StoreView view, List<string> namespaces)
     {

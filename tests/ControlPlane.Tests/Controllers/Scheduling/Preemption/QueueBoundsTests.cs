@@ -1,3 +1,5 @@
+using ControlPlane.Api.Clients;
+
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
 /// <summary>The writes that could get around a queue's limit or maximum, with and without the feature.</summary>
@@ -25,5 +27,24 @@ public sealed class QueueBoundsTests : IDisposable
         _cluster.Api.Delete(SteppedCluster.KeyOf(_cluster.Pods[0]), new(GracePeriodSeconds: 86_400));
         await _cluster.StepAsync();
         Assert.Equal(seconds, _cluster.Pods[0].Metadata.DeletionGracePeriodSeconds);
+    }
+
+    [Theory]
+    [InlineData(false, 3)]
+    [InlineData(true, 2)]
+    public async Task Another_scheduler_binds_only_within_the_limit(bool isEnabled, int boundCount)
+    {
+        if (isEnabled) _cluster.Enable("queue-bounds");
+        _cluster.Add(new("notebook", "team") { More = "'schedulerName':'other'" }, 3);
+        var rejections = new List<string>();
+        foreach (var pod in _cluster.Pods)
+        {
+            var binding = new PodBinding("team", pod.Metadata.Name, pod.Metadata.Uid, "n");
+            var outcomes = await _cluster.Api.BindAsync([binding], TestContext.Current.CancellationToken);
+            if (outcomes[0] is { } rejection) rejections.Add(rejection.Message);
+        }
+
+        Assert.Equal((boundCount, 3 - boundCount), (_cluster.Running("notebook").Count, rejections.Count));
+        Assert.All(rejections, message => Assert.Contains("has a limit of cpu: 2. It uses 2", message));
     }
 }
