@@ -47,6 +47,20 @@ internal sealed record UsagePeriod(DateOnly First, DateOnly Last)
             MemoryGiB: days.Sum(day => day.MemoryMiBSeconds / 1024.0) / SecondsPerHour,
             Gpu: days.Sum(day => day.GpuMilliSeconds / 1000.0) / SecondsPerHour)));
 
+    /// <summary>Returns the queue's hours that belong to no recorded user, or null if there are none.</summary>
+    public UsageHours? UnattributedHoursOf(QueueUsage usage)
+    {
+        // Each user's amount is rounded by itself.
+        const double HoursMin = 0.005;
+        var total = HoursOf(usage);
+        var users = HoursByUserOf(usage).Select(one => one.Hours).ToList();
+        var rest = new UsageHours(total.Queue,
+            Cpu: Math.Max(0, total.Cpu - users.Sum(hours => hours.Cpu)),
+            MemoryGiB: Math.Max(0, total.MemoryGiB - users.Sum(hours => hours.MemoryGiB)),
+            Gpu: Math.Max(0, total.Gpu - users.Sum(hours => hours.Gpu)));
+        return rest.Cpu + rest.MemoryGiB + rest.Gpu < HoursMin ? null : rest;
+    }
+
     public override string ToString() => First == Last ? Format(First) : $"{Format(First)}..{Format(Last)}";
 
     private bool Includes(QueueUsageDay day) => DayOf(day.Date) is { } date && date >= First && date <= Last;

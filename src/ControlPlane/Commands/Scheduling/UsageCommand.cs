@@ -53,7 +53,7 @@ internal static class UsageCommand
             var usages = await ReadAsync(cluster.Client, parsed.GetValue(names) ?? [], cancellationToken);
             var isByUser = parsed.GetValue(byOption) == "user";
             var rows = isByUser
-                ? usages.SelectMany(period.HoursByUserOf).Select(one => new Row(one.Hours, one.User)).ToList()
+                ? RowsByUser(period, usages)
                 : usages.ConvertAll(usage => new Row(period.HoursOf(usage), null));
             if (rows.Count == 0) terminal.Error.WriteLine($"No usage found. {(isByUser ? WhyNoUsers : WhyNone)}");
             if (json.IsWanted(parsed)) terminal.Out.WriteJson(JsonOf(period, rows));
@@ -91,6 +91,20 @@ internal static class UsageCommand
         {
             throw new UserException($"{denied.Message}; name the queues that you may read: controlplane usage QUEUE");
         }
+    }
+
+    // Without any user, the rest would only repeat the totals, and hide why there are none.
+    private static List<Row> RowsByUser(UsagePeriod period, List<QueueUsage> usages)
+    {
+        var rows = new List<Row>();
+        if (!usages.Exists(usage => period.HoursByUserOf(usage).Any())) return rows;
+        foreach (var usage in usages)
+        {
+            rows.AddRange(period.HoursByUserOf(usage).Select(one => new Row(one.Hours, one.User)));
+            if (period.UnattributedHoursOf(usage) is { } rest) rows.Add(new(rest, "<none>"));
+        }
+
+        return rows;
     }
 
     private static void Print(Terminal terminal, UsagePeriod period, List<Row> usages)

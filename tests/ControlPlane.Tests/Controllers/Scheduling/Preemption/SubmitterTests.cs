@@ -116,6 +116,23 @@ public sealed class SubmitterTests : IDisposable
         Assert.Equal(expected, string.Join(", ", users.Select(one => $"{one.User} {one.Hours.Cpu}")));
     }
 
+    [Fact]
+    public async Task The_hours_without_a_submitter_are_the_rest_of_the_total()
+    {
+        string[] features = ["usage-by-user", "version-level-6", "version-level-7"];
+        foreach (var feature in features) _cluster.Enable(feature);
+        _cluster.Add(new("web", "team"));
+        await SubmitAsync("ann", 1);
+        _cluster.Time.Advance(TimeSpan.FromHours(1));
+        await _cluster.StepAsync();
+        _cluster.Time.Advance(TimeSpan.FromHours(1));
+        await _cluster.StepAsync();
+
+        var day = new DateOnly(2026, 1, 1);
+        var rest = new UsagePeriod(day, day).UnattributedHoursOf(_cluster.Api.Find<QueueUsage>(null, "team")!);
+        Assert.Equal(2, rest?.Cpu);
+    }
+
     private static ResourceDescriptor Rbac(string plural) =>
         ResourceFacts.Of("rbac.authorization.k8s.io", "v1", plural);
 
