@@ -13,6 +13,8 @@ internal static class TimeLimits
     // A pod that outlives its limit by this much is on a lost node, or cannot be killed.
     private static readonly TimeSpan OverrunMax = TimeSpan.FromMinutes(1);
 
+    private static readonly TimeSpan HorizonMin = TimeSpan.FromHours(6);
+
     /// <summary>Returns by when a pod has exited, with its grace period. A pending one is taken to start now.</summary>
     /// <returns>Null if it has no limit, or has overrun it.</returns>
     public static DateTimeOffset? EndOf(ScheduledPod pod, DateTimeOffset now)
@@ -39,8 +41,7 @@ internal static class TimeLimits
     {
         var maxSeconds = state.Queues.All.Max(queue => queue.RunTimeMaxSeconds) ?? 0;
         var longestRun = Saturating.Seconds(maxSeconds + RunTimeLimits.GraceSecondsMax) + OverrunMax;
-        var turn = state.Usage.HalfLife / 4;
-        return longestRun > turn ? longestRun : turn;
+        return longestRun > HorizonMin ? longestRun : HorizonMin;
     }
 
     private static long GraceSecondsOf(Pod pod) => Math.Max(0, pod.Spec.TerminationGracePeriodSeconds ?? 30);

@@ -77,6 +77,7 @@ public sealed partial class AgingClusterTests
         cluster.Add(Limited("stuck", "q0", gpus: 1, seconds), node: "n0");
         cluster.AddGang(Limited("large", "q1", NodeGpus, seconds: 60), 2);
         await cluster.StepAsync();
+        cluster.State.Usage.HalfLife = TimeSpan.FromDays(365);
         cluster.Add(BacklogCluster.JobOf("other", "q2", gpus: 1));
         cluster.Add(BacklogCluster.JobOf("huge", "q2", NodeGpus + 1));
         await cluster.StepAsync();
