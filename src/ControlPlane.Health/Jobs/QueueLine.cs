@@ -19,7 +19,7 @@ internal sealed class QueueLine(JsonObject? queue)
     public IEnumerable<T> Order<T>(IEnumerable<T> waiting, Func<T, IEnumerable<Pod>> podsOf, Func<T, string> userOf,
         Func<string, DateTimeOffset?> lastStartOf)
     {
-        // The rest are estimated: by priority, then the user whose last pod started longest ago, then age.
+        // The rest are estimated without shares: by priority, then by each user's last start, then by age.
         var oldestFirst = waiting.OrderBy(job => podsOf(job).Min(pod => pod.Metadata.CreationTimestamp));
         var ranks = oldestFirst.GroupBy(job => podsOf(job).Max(pod => pod.Spec.Priority ?? 0));
         var estimated = ranks.OrderByDescending(rank => rank.Key).SelectMany(Interleave);

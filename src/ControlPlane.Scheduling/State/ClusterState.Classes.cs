@@ -60,7 +60,9 @@ internal sealed partial class ClusterState
             Queues.Tree.Allocate(queue, next.Requests);
         }
 
+        pod.Queue.Turns.CountHeld(pod, -1);
         pod.Class = next;
+        pod.Queue.Turns.CountHeld(pod, 1);
         if (row != BestFit.None) pod.Allocate(Nodes, row);
         UpdateNotRunning(pod);
     }

@@ -28,7 +28,7 @@ internal sealed class PodQueue(string name, QueueNode? node)
     /// <summary>The maximum run time that it or an ancestor sets, or null.</summary>
     public long? RunTimeMaxSeconds { get; init; }
 
-    public SubmitterTurns Turns { get; init; } = new(isEnabled: true);
+    public required SubmitterTurns Turns { get; init; }
 
     /// <summary>Whether any pod that got a node had a submitter.</summary>
     public bool HasSubmitters { get; private set; }
@@ -73,6 +73,7 @@ internal sealed class PodQueue(string name, QueueNode? node)
     {
         _assigned.Add(pod);
         CountDependent(pod, 1);
+        Turns.CountHeld(pod, 1);
         HasSubmitters |= pod.Submitter.Length > 0;
         if (pod.Phase != SchedulingPhase.Nominated) Turns.OnStarted(pod);
     }
@@ -82,6 +83,7 @@ internal sealed class PodQueue(string name, QueueNode? node)
     {
         _assigned.Remove(pod);
         CountDependent(pod, -1);
+        Turns.CountHeld(pod, -1);
     }
 
     /// <summary>Returns whether a pod owns one that has a node.</summary>

@@ -62,7 +62,7 @@ internal sealed class QueueMap
         return _queues[name] = new(name, Tree.Find(name))
         {
             OvertakingMax = _specs.GetValueOrDefault(name)?.Overtaking ?? 0,
-            Turns = new SubmitterTurns(isEnabled: _specs.GetValueOrDefault(name)?.Order != "age"),
+            Turns = new SubmitterTurns(Tree, isEnabled: _specs.GetValueOrDefault(name)?.Order != "age"),
             RunTimeMaxSeconds = RunTimeLimits.Of(name, one => _specs.GetValueOrDefault(one)).MaxSeconds,
         };
     }

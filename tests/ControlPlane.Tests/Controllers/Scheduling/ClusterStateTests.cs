@@ -110,7 +110,7 @@ public sealed class ClusterStateTests
     {
         var pod = new ScheduledPod(Given.Pod("a"), new([], PlacementConstraints.None, false))
         {
-            Queue = new("q", null),
+            Queue = _state.Queues.Of("ns"),
         };
         pod.MoveTo(SchedulingPhase.Bound, "n");
         Assert.ThrowsAny<Exception>(() => pod.MoveTo(SchedulingPhase.Waiting, null));

@@ -37,8 +37,8 @@ public sealed class SubmitterTests : IDisposable
 
     [Theory]
     [InlineData("age", 10, "ann ann ann ann")]
-    [InlineData("turns", 10, "bob ann bob ann")]
-    [InlineData("turns", 5000, "bob ann bob ann", Explicit = true, Traits = ["Speed", "Slow"])]
+    [InlineData("turns", 10, "bob ann ann ann")]
+    [InlineData("turns", 5000, "bob ann ann ann", Explicit = true, Traits = ["Speed", "Slow"])]
     public async Task A_user_does_not_wait_behind_a_colleagues_backlog(string order, int backlog, string expected)
     {
         _cluster.Api.Patch(new(Queue.Resource, null, "team"), Given.Parse($"{{'spec':{{'order':'{order}'}}}}"));
@@ -57,6 +57,24 @@ public sealed class SubmitterTests : IDisposable
         }
 
         Assert.Equal((expected, 0), (string.Join(' ', started), _cluster.VictimCount));
+    }
+
+    [Fact]
+    public async Task Users_of_short_and_of_long_tasks_come_to_hold_equal_parts()
+    {
+        _cluster.AddNode("large", cpu: 14);
+        await SubmitAsync("ann", 60);
+        await SubmitAsync("bob", 40);
+        for (var step = 0; step < 36; step++)
+        {
+            if (step == 20) _cluster.ChangeLeader();
+            _cluster.Remove(_cluster.Running("sweep").First(IsAnns));
+            await _cluster.StepAsync();
+        }
+
+        Assert.Equal((8, 16), (_cluster.Running("sweep").Count(IsAnns), _cluster.Running("sweep").Count));
+
+        static bool IsAnns(Pod pod) => pod.Metadata.Name.StartsWith("ann", StringComparison.Ordinal);
     }
 
     [Fact]
