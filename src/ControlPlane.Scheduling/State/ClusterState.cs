@@ -548,6 +548,7 @@ internal sealed partial class ClusterState
         if (next == SchedulingPhase.Waiting && pod.Class.Regular is { } regular) Reallocate(pod, regular);
         if (pod.Phase == SchedulingPhase.Waiting) pod.Queue.Remove(pod);
         if (before is null && nodeName is not null) pod.StampAssignment(ref _lastArrival);
+        if (next == SchedulingPhase.Assumed) pod.AssumedVersion = Version;
         var phase = pod.Phase;
         pod.MoveTo(next, nodeName);
         if (next == SchedulingPhase.Bound || (before is not null && nodeName is null))

@@ -13,6 +13,9 @@ internal sealed class RevocablePool(ClusterState state)
 {
     private readonly Dictionary<string, RevocableCapacity> _reports = [];
 
+    // When each report was first observed. A node's clock can be ahead, and stored times have only seconds.
+    private readonly Dictionary<string, (DateTimeOffset? Time, long Version)> _arrivals = [];
+
     // A cache of LentOn.
     private readonly Dictionary<string, (long Cpu, long Memory)> _lent = [];
 
@@ -31,6 +34,8 @@ internal sealed class RevocablePool(ClusterState state)
     {
         OnPodChanged(nodeName);
         state.Promotion.OnReport(nodeName);
+        if (report is null) _arrivals.Remove(nodeName);
+        else if (report.Time != _reports.GetValueOrDefault(nodeName)?.Time) _arrivals[nodeName] = (Now, state.Version);
         if (report is not null) _reports[nodeName] = report;
         else if (_reports.Remove(nodeName)) state.Nodes.SetRevocable(state.Nodes.RowOf(nodeName), null);
     }
@@ -91,6 +96,7 @@ internal sealed class RevocablePool(ClusterState state)
     private (long Cpu, long Memory) LentOn(string nodeName, RevocableCapacity report)
     {
         if (_lent.TryGetValue(nodeName, out var known)) return known;
+        var arrival = _arrivals[nodeName];
         var cpu = 0L;
         var memory = 0L;
         var reservedCpu = 0L;
@@ -106,6 +112,7 @@ internal sealed class RevocablePool(ClusterState state)
 
             var view = pod.Pod.As<Pod>();
             if (!view.IsBound || !Reclaiming.Lends(view) || pod.BoundAt > report.Time) continue;
+            if (pod.BoundAt > arrival.Time || pod.AssumedVersion > arrival.Version) continue;
             cpu += NodeTable.AmountOf(pod.Class.Requests, NodeTable.CpuResource);
             memory += NodeTable.AmountOf(pod.Class.Requests, NodeTable.MemoryResource);
         }

@@ -89,6 +89,9 @@ internal sealed class ScheduledPod
     /// </summary>
     public long AssignedAt { get; private set; }
 
+    /// <summary>The <see cref="ClusterState.Version"/> at which this leader chose to bind it, or 0.</summary>
+    public long AssumedVersion { get; set; }
+
     /// <summary>The number of pods that were placed while <see cref="Overtaking"/> deferred this one.</summary>
     public long OvertakenCount { get; set; }
 
