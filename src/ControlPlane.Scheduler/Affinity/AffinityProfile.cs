@@ -23,6 +23,9 @@ public sealed record AffinityProfile
     /// <summary>The other replicas of the pod's workload, or null if it is not spread by default.</summary>
     public ReplicaSpread? Replicas { get; init; }
 
+    /// <summary>Null unless its placement creates local volumes. It ranks after all other preferences.</summary>
+    public StorageSpread? Storage { get; init; }
+
     /// <summary>
     /// Whether the pod itself states a preference, which then ranks ahead of <see cref="Replicas"/>. The terms of other
     /// pods do not, or they could gather all replicas on one node.
@@ -30,9 +33,10 @@ public sealed record AffinityProfile
     public bool HasOwnPreferences { get; init; }
 
     /// <summary>Whether placing other pods cannot change which node is best, as long as it has capacity.</summary>
-    internal bool IsStatic => Rules.IsEmpty && PodPreferences.IsEmpty && SpreadPreferences.IsEmpty && Replicas is null;
+    internal bool IsStatic => Rules.IsEmpty && PodPreferences.IsEmpty && SpreadPreferences.IsEmpty && Replicas is null
+        && Storage is null;
 
-    internal bool HasPreferences => HasScores || Replicas is not null;
+    internal bool HasPreferences => HasScores || Replicas is not null || Storage is not null;
 
     internal bool HasScores => !NodePreferences.IsEmpty || !PodPreferences.IsEmpty || !SpreadPreferences.IsEmpty;
 }

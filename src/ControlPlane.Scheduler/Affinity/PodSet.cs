@@ -20,6 +20,8 @@ public class PodSet
 
     public bool IsOn(int row) => _countOn.ContainsKey(row);
 
+    internal int CountOn(int row) => _countOn.GetValueOrDefault(row);
+
     internal void Add(int row, int change)
     {
         Version++;

@@ -24,6 +24,7 @@ internal static class PreferenceScoring
         }
 
         if (preferences.HasOwnPreferences) preferences.Replicas?.RetainBest(rows);
+        preferences.Storage?.RetainBest(rows, rowCount);
     }
 
     /// <summary>The fast path, which scores one row of each group. If it fails, the rows are unchanged.</summary>

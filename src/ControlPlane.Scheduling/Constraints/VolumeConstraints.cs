@@ -20,6 +20,7 @@ internal sealed class VolumeConstraints(
     Func<ResourceDescriptor, IEnumerable<ResourceObject>>? list = null)
 {
     private readonly ClaimUsers _users = new();
+    private (long Version, Dictionary<string, double> ByNode)? _claimedBytes;
 
     /// <summary>The kinds that this class reads.</summary>
     public static ImmutableArray<ResourceDescriptor> Kinds =>
@@ -59,6 +60,31 @@ internal sealed class VolumeConstraints(
     public bool DependsOnOtherPods(Pod pod) =>
         HasClaims(pod) && Storage.ClaimsOf(pod).Any(claim => IsSinglePod(claim) || Storage.DriverOf(claim) is not null);
 
+    /// <summary>Returns the size of the local volumes that a pod's placement would fix to a node for good.</summary>
+    public long NewLocalBytesOf(Pod pod)
+    {
+        var lasting = pod.Spec.Volumes.Where(volume => volume.Ephemeral is null)
+            .Select(volume => volume.ClaimNameIn(pod.Metadata.Name)).ToHashSet();
+        var claims = Storage.ClaimsOf(pod)
+            .Where(claim => lasting.Contains(claim.Metadata.Name) && IsLocal(claim) && NodeOf(claim) is null);
+        return long.CreateSaturating(claims.Sum(claim => (double)VolumeFit.SizeOf(claim).Value));
+    }
+
+    /// <summary>Returns the total size of the claims whose local volumes are on a node.</summary>
+    public double ClaimedBytesOn(string nodeName)
+    {
+        if (_claimedBytes?.Version != Version)
+        {
+            var claims = (list?.Invoke(PersistentVolumeClaim.Resource) ?? [])
+                .Select(item => item.As<PersistentVolumeClaim>()).Where(IsLocal);
+            var byNode = claims.AggregateBy(
+                claim => NodeOf(claim) ?? "", 0.0, (sum, claim) => sum + VolumeFit.SizeOf(claim).Value);
+            _claimedBytes = (Version, byNode.ToDictionary());
+        }
+
+        return _claimedBytes!.Value.ByNode.GetValueOrDefault(nodeName);
+    }
+
     public VolumeFilter FilterFor(Pod pod) => new(pod, Storage, _users);
 
     /// <summary>Adds the constraints of the pod's claims.</summary>
@@ -85,6 +111,14 @@ internal sealed class VolumeConstraints(
     private static string? EphemeralObstacleOf(PersistentVolumeClaim? claim, string name, Pod pod) => claim is null
         ? $"waiting for ephemeral volume controller to create the persistentvolumeclaim \"{name}\""
         : EphemeralVolumeSource.OwnershipError(pod.Metadata, claim.Metadata);
+
+    private bool IsLocal(PersistentVolumeClaim claim)
+    {
+        if (Storage.VolumeOf(claim) is { } volume) return volume.LocalNode is not null;
+        return find(StorageClass.Resource, null, claim.ClassName)?.As<StorageClass>().Provisioner == StorageClass.Local;
+    }
+
+    private string? NodeOf(PersistentVolumeClaim claim) => Storage.VolumeOf(claim)?.LocalNode ?? claim.SelectedNode;
 
     private bool IsSinglePod(PersistentVolumeClaim claim) =>
         EnforcesSinglePod && claim.Spec.AccessModes.Contains("ReadWriteOncePod");

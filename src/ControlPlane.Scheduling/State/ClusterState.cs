@@ -499,8 +499,9 @@ internal sealed partial class ClusterState
         pod.Update(item);
         if (pod.Phase != SchedulingPhase.Untracked) _podsByLabel.Add(pod);
         UpdateNotRunning(pod);
-        // The spec has changed, by a resize or by the binding's ports.
-        if (before.Generation != now.Generation || !pod.NewPorts.IsEmpty) Reclassify(pod);
+        // The spec has changed, by a resize or by the binding's ports, or the binding has placed its volumes.
+        var hasPlacedVolumes = pod.Class.Affinity.Storage is not null && item.As<Pod>().IsBound;
+        if (before.Generation != now.Generation || !pod.NewPorts.IsEmpty || hasPlacedVolumes) Reclassify(pod);
         // Label changes and termination both affect which selections match the pod.
         if (_classes.AffinityTerms.Count == 0) return;
         if (before.IsBeingDeleted != now.IsBeingDeleted || !(before.Labels ?? []).SequenceEqual(now.Labels ?? []))

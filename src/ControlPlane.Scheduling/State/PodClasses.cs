@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Scheduler.Affinity;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Constraints;
 using ControlPlane.Scheduler.Rounds;
@@ -28,6 +29,7 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
 
     // Interns constraints, because the scheduler caches its evaluations by reference.
     private readonly Dictionary<string, PlacementConstraints> _constraints = [];
+    private readonly PodSet _volumeCreators = new();
     private readonly WeakReference<PodSpec?> _lastSpec = new(null);
     private int _specCount;
     private long _keyChars;
@@ -86,6 +88,8 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         if (volumes?.VolumeFilter is not null) key += $"\nfilter {pod.Metadata.Uid} {claims!.Version}";
         var isBalanced = _isBalancing && Spreading.IsBalanced(pod);
         if (isBalanced) key += "\nbalanced";
+        var newBytes = volumes is null || isBalanced ? 0 : NewLocalBytesOf(pod);
+        if (newBytes > 0) key += $"\nstorage {newBytes}";
         if (_classes.TryGetValue(key, out var known)) return known;
         if (_classes.Count >= ClassCountMax || (_keyChars += key.Length) > KeyCharsMax)
         {
@@ -110,10 +114,19 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         if (missing is not null) constraints = constraints with { Obstacle = $"Insufficient {missing} on every node" };
         return _classes[key] = new(requests, constraints, isSpreading)
         {
-            Affinity = neighbors,
+            Affinity = newBytes > 0 ? WithStorageSpread(neighbors, newBytes) : neighbors,
             IsBalanced = isBalanced && !isSpreading,
         };
     }
+
+    private long NewLocalBytesOf(Pod pod) =>
+        pod.IsBound || Spreading.NeedsLargeGaps(pod.Spec) ? 0 : claims!.NewLocalBytesOf(pod);
+
+    private AffinityProfile WithStorageSpread(AffinityProfile profile, long sizeBytes) => profile with
+    {
+        Sets = profile.Sets.Add(_volumeCreators),
+        Storage = new(_volumeCreators, sizeBytes, row => claims!.ClaimedBytesOn(table.AttributesOf(row)!.Name)),
+    };
 
     /// <param name="missing">The first requested resource that has no column, or null.</param>
     private ImmutableArray<ResourceAmount> RequestsOf(
