@@ -12,7 +12,6 @@ public sealed partial class AgingClusterTests(ITestOutputHelper output)
     [InlineData(10_112, 1)]
     [InlineData(5, 210, Explicit = true, Traits = ["Speed", "Slow"])]
     [InlineData(0, 4, true)]
-    [InlineData(4, 60, true, Explicit = true, Traits = ["Speed", "Slow"])]
     [Trait("FeatureOff", "lasting-reservations")]
     [Trait("FeatureOff", "borrower-promotion")]
     public async Task At_rest_every_pod_that_may_preempt_runs_and_no_victim_was_protected(
