@@ -126,7 +126,7 @@ internal static class CommonSteps
         {
             var rejection = new Fail($"{world.Engine} failed: pod/{name} was not created, as when it exceeds a quota; "
                 + $"see `controlplane get events -n {world.Declared.Namespace}`");
-            return world.WaitAtMost($"the creation of pod/{name}", CreationTimeout, rejection);
+            return world.WaitAtMost($"the creation of pod/{name}", CreationTimeout, world.Explain(name, rejection));
         }
 
         if (!pod.IsBound)
@@ -171,6 +171,17 @@ internal static class CommonSteps
     }
 
     public static string ConfirmationBy(string member) => $"member {member} to confirm its role";
+
+    // The StatefulSet has the rejection only in an event, so this asks for it again.
+    private static DatabaseStep Explain(this DatabaseWorld world, string name, Fail otherwise)
+    {
+        var member = DatabaseMembers.All.FirstOrDefault(one => world.PodNameOf(one) == name);
+        if (world.Server is null || member is null) return otherwise;
+        if (world.SetOf(member).Object("spec", "template")?.Copy() is not { } pod) return otherwise;
+        pod.Metadata()["name"] = name;
+        return new Attempt(All(new Write(Verb.DryRun, Pod.Resource, pod), otherwise),
+            status => new Fail($"{world.Engine} failed: pod/{name} was not created: {status.Message}"));
+    }
 
     // A database that is recovering from a crash runs, but is not ready yet.
     private static string? FailureOf(ContainerStatus status)

@@ -16,6 +16,9 @@ internal abstract record DatabaseStep
     {
         Create,
 
+        /// <summary>Only asks whether the API would create the object.</summary>
+        DryRun,
+
         /// <summary>Fails if the object has changed since it was read.</summary>
         Update,
 

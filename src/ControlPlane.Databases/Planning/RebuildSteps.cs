@@ -19,6 +19,9 @@ internal static class RebuildSteps
         var claim = world.ClaimOf(member);
         var uid = claim.Text("metadata", "uid");
         if (world.VolumeBeforeRestore is not null) return UnfinishedRestore;
+
+        // After a restore or a conversion, the first member must start before there is anything to copy.
+        if (world is { Seed: not null, IsFirstAMember: true } && MemberSteps.Arrange(world) is { } start) return start;
         if (world.SharedHistory is null)
         {
             return new Fail($"{world.Engine} has no replicas to copy from; use `controlplane app db restore`");

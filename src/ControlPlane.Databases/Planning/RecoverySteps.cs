@@ -87,8 +87,14 @@ internal static class RecoverySteps
             : $"the database app cannot be opened; see its log, or after a restore, run: {undo}");
         var retry = world.WaitAtMost("the database app to open", VerifyTimeout, failure);
         var command = DatabaseEngine.CommandOf(DatabaseEngine.Postgres.Script("verify"));
-        return world.Primary is { } primary
-            ? new Exec(world.PodOf(primary)!, command, then, retry) { IsQuick = true } : retry;
+        if (world.Primary is not { } primary) return retry;
+        var pod = world.PodOf(primary)!;
+        var isRestored = DatabaseEngine.CommandOf(DatabaseEngine.Postgres.Script("is-restored"));
+        var empty = new Fail($"the backup has no database app, so that is now empty; run: {undo}");
+        return new Exec(pod, command, isRestore ? new Exec(pod, isRestored, then, empty) : then, retry)
+        {
+            IsQuick = true,
+        };
     }
 
     /// <summary>Resumes failovers if a restore has failed, and ends the former history if it has succeeded.</summary>

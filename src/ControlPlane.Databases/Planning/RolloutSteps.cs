@@ -93,7 +93,7 @@ internal static class RolloutSteps
         var start = world.AwaitStart(member);
         if (isOwn) return start;
         var isObsolete = world.AppliesSettings && ChangeOf(world, member) is not null;
-        return start is Fail || isObsolete ? Revert(world, stored) : start;
+        return start is Fail or Attempt || isObsolete ? Revert(world, stored) : start;
     }
 
     /// <summary>Changes one member at a time: first those that are down anyway, and last the primary.</summary>

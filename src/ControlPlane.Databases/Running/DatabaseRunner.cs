@@ -192,6 +192,13 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
             return;
         }
 
+        if (write.How == Verb.DryRun)
+        {
+            var dryRun = Query with { DryRun = true };
+            await client.CreateAsync(key.Resource, key.Namespace, JsonBytes.Of(document), dryRun, stop);
+            return;
+        }
+
         var stored = write.How == Verb.Update ? null : (await client.FindAsync(key, stop))?.ToDocument();
         if (stored is not null && !database.Owns(stored))
         {

@@ -13,10 +13,32 @@ internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasG
 
     public DateTimeOffset End => Batches.Append(Marker).Max(file => file.Time);
 
-    public static WalChain From(WalFile marker, IEnumerable<WalFile> files)
+    /// <summary>The first segment of each later timeline that it follows. It replaces that of the one before.</summary>
+    public IReadOnlyList<long> Switches { get; private init; } = [];
+
+    public static WalChain From(WalFile marker, IEnumerable<WalFile> files) => From(marker, marker.First, files);
+
+    /// <summary>Follows failovers and switchovers, as far as a time needs and the archive allows.</summary>
+    /// <param name="time">Null for the end of the archive.</param>
+    public WalChain Across(List<WalFile> files, DateTimeOffset? time)
+    {
+        if (!HasGap || time <= End || Batches is not [.., var last]) return this;
+        var first = files.Where(file => !file.IsMarker && file.Chain == Marker.Chain)
+            .Where(file => file.Timeline == last.Timeline + 1).Min(file => (long?)file.First);
+
+        // A promoted standby archives the segment of its promotion on both timelines. Without that, one is missing.
+        var replaced = first - WalFile.TimelineStep;
+        var start = Switches is [.., var earlier] ? earlier : Marker.First + 1;
+        if (!(start <= replaced && replaced <= last.Last)) return this;
+        var rest = From(Marker, first!.Value, files);
+        var batches = Batches.Where(batch => batch.First < replaced).Concat(rest.Batches);
+        var longer = rest with { Batches = [.. batches], Switches = [.. Switches, first.Value] };
+        return longer.Across(files, time);
+    }
+
+    private static WalChain From(WalFile marker, long next, IEnumerable<WalFile> files)
     {
         var batches = new List<WalFile>();
-        var next = marker.First;
         foreach (var batch in files.Where(file => file.Chain == marker.Chain).OrderBy(file => file.First))
         {
             if (batch.Last is not { } last || last < next) continue;
@@ -51,7 +73,7 @@ internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasG
             throw Rejection("has no backup since the last restore, undo or move", chains);
         }
 
-        var chain = chains.FindLast(one => time is null || one.Marker.Time <= time);
+        var chain = chains.FindLast(one => time is null || one.Marker.Time <= time)?.Across(files, time);
         if (time is null && !chain!.HasGap) return chain;
         if (chain is not null && time <= chain.End)
         {
@@ -61,7 +83,7 @@ internal sealed record WalChain(WalFile Marker, List<WalFile> Batches, bool HasG
         }
 
         var problem = chain is { HasGap: true } ? $"has a gap after {chain.End:u}" : $"does not cover {time:u}";
-        throw Rejection(problem, chains);
+        throw Rejection(problem, chains.ConvertAll(one => one.Across(files, null)));
     }
 
     /// <summary>

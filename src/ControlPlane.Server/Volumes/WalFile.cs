@@ -25,13 +25,16 @@ internal sealed partial record WalFile(
     /// <summary>Starts the line of a marker's content that has the database's declared image.</summary>
     public const string ImagePrefix = "image: ";
 
+    /// <summary>The difference between the numbers of a segment on two consecutive timelines.</summary>
+    public const long TimelineStep = 1L << 40;
+
     private const string TimeFormat = "yyyyMMddTHHmmss.fff";
 
     public long SizeBytes { get; init; }
 
     public bool IsMarker => Last is null;
 
-    public long Timeline => First >> 40;
+    public long Timeline => First / TimelineStep;
 
     public string Name =>
         $"{Time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture)}Z-{Owner}-{Claim}-{Chain}-{First:x}"

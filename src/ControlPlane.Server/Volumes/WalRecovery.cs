@@ -25,6 +25,7 @@ internal sealed partial class WalRecovery(
         await AddAsync(output, "", content: null);
         var target = time?.UtcDateTime.ToString("yyyy-MM-dd HH:mm:ss.ffffff+00", CultureInfo.InvariantCulture);
         await AddAsync(output, "target", Encoding.ASCII.GetBytes($"{target}\n"));
+        await AddHistoryAsync(output);
         using var storage = settings.StorageOf(prefix);
         var next = chain.Marker.First;
         foreach (var batch in chain.Batches)
@@ -43,6 +44,26 @@ internal sealed partial class WalRecovery(
                     + AdviceBefore(batch));
             }
         }
+    }
+
+    // PostgreSQL takes from a timeline's history only which file to read, so the start of a segment is exact enough.
+    private async Task AddHistoryAsync(Stream output)
+    {
+        if (chain.Switches is not [.., var last]) return;
+        var timeline = last / WalFile.TimelineStep;
+        using var packed = new MemoryStream();
+        await using (var history = new GZipStream(packed, CompressionLevel.Fastest, leaveOpen: true))
+        {
+            foreach (var first in chain.Switches)
+            {
+                var (next, segment) = Math.DivRem(first, WalFile.TimelineStep);
+                var line = $"{next - 1}\t{segment >> 8:X}/{(segment & 0xFF) << 24:X}\tfailover\n";
+                await history.WriteAsync(Encoding.ASCII.GetBytes(line), stop);
+            }
+        }
+
+        await AddAsync(output, $"{timeline:X8}.history.gz", packed.ToArray());
+        await AddAsync(output, "timeline", Encoding.ASCII.GetBytes($"{timeline}\n"));
     }
 
     private string AdviceBefore(WalFile damaged)
@@ -67,6 +88,7 @@ internal sealed partial class WalRecovery(
             while (reader.Read(content.AsSpan(offset)) is > 0 and var count) offset += count;
             await AddAsync(output, name, content);
             next++;
+            while (chain.Switches.Contains(next + WalFile.TimelineStep)) next += WalFile.TimelineStep;
         }
 
         // Only its end authenticates the file.

@@ -96,7 +96,7 @@ internal sealed partial class WalShipper(TimeProvider time)
         var marker = _files.Where(file => file.IsMarker && file.Chain == chain && file.Owner == owner.Id)
             .MaxBy(file => file.First);
 
-        // A recovery does not follow a failover to its new timeline.
+        // The scripts before revision 5 do not follow a failover to its new timeline.
         if (marker is null || marker.Timeline < timeline) return Coverage.NoBase;
         return WalChain.From(marker, _files).HasGap ? Coverage.Gap : Coverage.Complete;
     }

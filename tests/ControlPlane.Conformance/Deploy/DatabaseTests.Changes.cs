@@ -94,6 +94,50 @@ public sealed partial class DatabaseTests
         await WritesAgainAsync();
     }
 
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "replicas")]
+    public async Task Replicas_go_back_to_a_time_between_a_switchover_and_the_next_backup()
+    {
+        await StartReplicasAsync(machineCount: 3);
+        await SetUpBackupsAsync();
+        await DeployAsOwnerAsync(Three);
+        await PrintsAsync($"ls {Archive}/*.base && ls -d ../machine-?/volumes/*/outbox | wc -l; sleep 1", "\n3$");
+        var markers = (await RunAsync($"ls {Archive}/*.base")).Split('\n');
+        await SqlAsync("create table t as select 1 n");
+        await RunAsync($"kubectl delete {DatabasePod}");
+        await PrintsAsync($"sleep 1; {Primary} -o name", @"^pod/shop-postgres-[bc]-0\z");
+        await SqlAsync("insert into t values (2)");
+        var time = await SqlAsync("select now()");
+        await SqlAsync("insert into t values (3)");
+        await AllMembersAsync();
+
+        // The backup that follows a switchover may have preceded that time.
+        var all = await PrintsAsync($"sleep 1; ls {Archive}/*.base", $"^(.*\n){{{markers.Length}}}");
+        await RunAsync($"rm {string.Join(' ', all.Split('\n').Except(markers))}");
+        await RunAsync($"controlplane app db restore postgres --time '{time}'");
+        await EveryMemberHasAsync("1,2");
+    }
+
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "databases")]
+    public async Task A_quota_that_rejects_the_pod_and_a_backup_without_the_database_are_named()
+    {
+        var (postgres, _) = await StartAsync(machineCount: 1);
+        await SetUpBackupsAsync();
+        await RunAsync("kubectl create quota limits -n staging --hard limits.cpu=1", isAdmin: true);
+        Write("../orders.yaml", ServerOf(postgres));
+        await RunAsync("kubectl apply -f ../orders.yaml");
+        await PrintsAsync("sleep 1; kubectl get databaseservers", "must specify limits.cpu");
+        await RunAsync("kubectl delete quota limits -n staging", isAdmin: true);
+        await RunAsync(WaitForOrders);
+
+        await RunAsync("controlplane app db shell orders-postgres -- -d postgres -c 'drop database app'");
+        await RunAsync("controlplane app db backup orders-postgres");
+        Assert.Contains("the backup has no database app", await RunAsync($"{RestoreCommand} -a orders", 1));
+    }
+
     // The writer logs "stored" or "failed" for each row.
     private async Task StartWriterAsync(int version, string image)
     {

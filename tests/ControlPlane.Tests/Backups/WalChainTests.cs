@@ -25,6 +25,26 @@ public sealed class WalChainTests
     }
 
     [Fact]
+    public void A_recovery_follows_a_switchover_only_if_both_timelines_have_its_segment()
+    {
+        const long Second = WalFile.TimelineStep, Third = 2 * Second;
+        List<WalFile> files =
+        [
+            At(0, 1), At(1, 1, 2), At(2, 3, 4), At(3, Second + 3, Second + 5), At(4, Third + 5, Third + 6),
+            At(5, Third + 9, Third + 9),
+        ];
+        Assert.Empty(WalChain.To(Start.AddHours(2), files).Switches);
+        Assert.Equal([2, Second + 5], WalChain.To(Start.AddHours(3), files).Batches.Select(batch => batch.Last));
+        Assert.Equal([Second + 3, Third + 5], WalChain.To(Start.AddHours(4), files).Switches);
+        Assert.Contains("gap after 2030-01-01 04:00", ErrorOf(null));
+        files.RemoveAt(2);
+        Assert.Contains("gap after 2030-01-01 01:00", ErrorOf(Start.AddHours(3)));
+
+        string ErrorOf(DateTimeOffset? time) =>
+            Assert.Throws<VolumeCopyException>(() => WalChain.To(time, files)).Message;
+    }
+
+    [Fact]
     public void Latest_never_selects_the_history_that_an_undo_has_left()
     {
         List<WalFile> files = [At(0, 1), At(1, 1, 2), At(2, 2) with { Chain = "restored" }];

@@ -132,6 +132,15 @@ public sealed class DatabaseChangeTests
     }
 
     [Fact]
+    public async Task The_rejection_of_a_pod_is_quoted()
+    {
+        var rig = new DatabaseRig { RejectedName = SimulatedPostgres.FirstPod };
+        rig.Postgres.RejectedPod = SimulatedPostgres.FirstPod;
+        await rig.ChangeAsync("");
+        Assert.EndsWith("is forbidden: exceeded quota", rig.Status.Message);
+    }
+
+    [Fact]
     public async Task An_earlier_failure_does_not_hide_an_outage()
     {
         var rig = await DatabaseRig.StartAsync();

@@ -65,6 +65,9 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
     /// <summary>The pods that get no node.</summary>
     public HashSet<string> Unschedulable { get; } = [];
 
+    /// <summary>A pod that its StatefulSet cannot create.</summary>
+    public string? RejectedPod { get; set; }
+
     /// <summary>The memory that each node has beyond that of its pods.</summary>
     public string FreeMemory { get; set; } = "1Gi";
 
@@ -214,7 +217,7 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
                 continue;
             }
 
-            if (!isWanted) continue;
+            if (!isWanted || name == RejectedPod) continue;
             var pod = ChildOf(set, name);
             pod.Metadata().Restore("labels", set.Object("spec", "template", "metadata")!);
             pod["metadata"]!["labels"]!["controller-revision-hash"] = revision;

@@ -56,7 +56,10 @@ set_up_roles() {
     'select datname from pg_database' | offline postgres`
   set_password app "$PGPASSWORD"
   for name in app $EXTRA_DATABASES; do
-    case $existing in *"\"$name\""*) ;; *) echo "create database $name owner app" | offline postgres >/dev/null; esac
+    case $existing in *"\"$name\""*) continue; esac
+    echo "create database $name owner app" | offline postgres >/dev/null
+    # For postgres-is-restored.sh.
+    touch "/tmp/created-$name"
   done
 }
 

@@ -3,8 +3,9 @@
 
 # Replays up to the target $1, which is a setting. On another port, so that no client connects.
 replay() {
+  timeline=`cat recovery/timeline 2>/dev/null` || timeline=current
   postgres -h '' -k /tmp -p 5433 -c hot_standby=off -c lc_messages=C -c logging_collector=off \
-    -c recovery_target_action=promote -c recovery_target_timeline=current -c "$1" \
+    -c recovery_target_action=promote -c recovery_target_timeline="$timeline" -c "$1" \
     -c restore_command='test -e ../recovery/%f.gz && gzip -d <../recovery/%f.gz >%p && touch ../recovery/%f.gz.read' \
     2>/tmp/recovery.log &
   while kill -0 $! 2>/dev/null && ! pg_isready -q -p 5433 -U "$ADMIN_USER" -d postgres; do sleep 1; done
@@ -42,6 +43,7 @@ find_stop() {
   set --
   for file in recovery/*.gz; do
     [ -e "$file" ] || return 0
+    case $file in *.history.gz) continue; esac
     segment=${file#recovery/}
     segment=${segment%.gz}
     unpack "$segment"
