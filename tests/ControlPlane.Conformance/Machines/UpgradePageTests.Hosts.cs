@@ -102,7 +102,6 @@ public sealed partial class UpgradePageTests
         await WaitForArchiveAsync();
         await UntilRunEndsAsync();
         await Hosts.DestroyAsync(3);
-        await UntilAsync(1, $"{Admin}controlplane member list", "host-3 .*unreachable");
         await RunAsync("controlplane host remove host-3 --powered-off");
         await RunAsync("controlplane backup recover");
         await JoinAsync(Visitor, "10.0.0.1", isServer: true, "--name host-3");

@@ -33,6 +33,9 @@ internal sealed class HostRemoval(string name, Cluster cluster, Terminal termina
 
     // Longer than an election, which follows if the host had the leader.
     private static readonly TimeSpan ElectionTimeout = TimeSpan.FromSeconds(15);
+
+    // A server that has just died is listed as reachable for an election timeout.
+    private static readonly TimeSpan SilenceTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
     private IResourceClient Client => cluster.Client;
@@ -41,7 +44,9 @@ internal sealed class HostRemoval(string name, Cluster cluster, Terminal termina
     /// <param name="isForced">Whether image blobs may be lost.</param>
     public async Task RunAsync(string? uid, bool isForced)
     {
-        var listing = await MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop);
+        var listing = await Poll.UntilAsync(() => MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop),
+            current => !current.Members.Any(member => member.Name == name && Responds(member)),
+            PollInterval, SilenceTimeout, TimeProvider.System, stop);
         RequireQuorum(listing);
         var node = await Client.FindAsync<Node>(null, name, stop);
         if (uid is not null && node?.Metadata.Uid != uid)
@@ -78,6 +83,8 @@ internal sealed class HostRemoval(string name, Cluster cluster, Terminal termina
 
     private static UserException Refusal(string reason) => new($"nothing was changed, because {reason}");
 
+    private static bool Responds(ListedMember member) => member.State is ListedMember.Reachable or ListedMember.Stalled;
+
     // Without one, each further request would wait for a leader.
     private static void RequireQuorum(MemberListing listing)
     {
@@ -88,7 +95,7 @@ internal sealed class HostRemoval(string name, Cluster cluster, Terminal termina
 
     private void RequireSilent(ListedMember? member, Node? node)
     {
-        if (member is { State: ListedMember.Reachable or ListedMember.Stalled })
+        if (member is not null && Responds(member))
         {
             throw Refusal($"the server {name} responds. Power its host off, or run there: controlplane uninstall "
                 + "--delete-data");
