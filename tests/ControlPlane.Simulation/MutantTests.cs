@@ -35,7 +35,8 @@ public sealed class MutantTests
         Assert.Equal(
             [
                 "ControlPlane.Agent", "ControlPlane.Client", "ControlPlane.Controllers", "ControlPlane.Mesos",
-                "ControlPlane.Raft", "ControlPlane.Replica", "ControlPlane.Store", "ControlPlane.Wal",
+                "ControlPlane.Raft", "ControlPlane.Replica", "ControlPlane.Scheduling", "ControlPlane.Store",
+                "ControlPlane.Wal",
             ],
             mutants.Select(mutant => mutant.Project).Distinct().Order());
     }
