@@ -12,9 +12,8 @@ namespace ControlPlane.Scheduling;
 /// <param name="state">An empty state.</param>
 internal sealed class SchedulingPreview(ClusterState state, DateTimeOffset now)
 {
-    // Nothing is bound and no victim exits here, so passes can repeat a decision. This many in a row that neither place
-    // nor evict a pod end the preview.
-    private const int IdlePassesMax = 1000;
+    // No cluster needs this many. The bound keeps a scheduler that never becomes idle from blocking its caller.
+    private const int PassesMax = 100_000;
 
     private readonly SchedulingPass _pass = new(state);
     private readonly Dictionary<ScheduledPod, IReadOnlyList<ScheduledPod>> _victims = [];
@@ -30,11 +29,10 @@ internal sealed class SchedulingPreview(ClusterState state, DateTimeOffset now)
     {
         _pass.Observe(changes, TimeSpan.Zero, now);
         _pass.Restore();
-        for (var idleCount = 0; idleCount < IdlePassesMax; idleCount++)
+        for (var count = 0; ; count++)
         {
+            Invariant.That(count < PassesMax);
             var decisions = _pass.Decide();
-            var hasEvicted = decisions.Preemptions.Exists(one => one.Victims.Count > 0);
-            if (decisions.Placed.Count > 0 || hasEvicted) idleCount = 0;
             foreach (var (pod, _, victims) in decisions.Preemptions) _victims[pod] = victims;
             var restarts = RestartsOf(decisions.Stopped);
             if (!decisions.HasMore && restarts.Count == 0) return;

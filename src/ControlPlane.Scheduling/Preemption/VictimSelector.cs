@@ -154,7 +154,7 @@ internal sealed partial class VictimSelector
 
         if (hasClaim && _failedSizes.Find(rule.Pod) is { } known) return known;
         var result = Pass.Search(rule, includesOffers: true);
-        if (result.Found is { Victims.Count: 0 } && state.Promotion.FindHold(pod) is not null)
+        if (IsHeldBack(state, pod, result))
         {
             // What the search takes for free is in use by a borrower.
             return new(Obstacle.None);
@@ -170,6 +170,15 @@ internal sealed partial class VictimSelector
         var failure = new SearchFailure(result.Obstacle, result.Budget);
         if (hasClaim) _failedSizes.Add(rule.Pod, failure);
         return failure;
+    }
+
+    // No round has tried a reserved node, so there is no hold for it yet.
+    private static bool IsHeldBack(ClusterState state, ScheduledPod pod, SearchResult result)
+    {
+        if (result.Found is not { } found) return false;
+        if (found.Victims.Count == 0) return state.Promotion.FindHold(pod) is not null;
+        return found.Victims.All(victim => victim.Kind == HolderKind.Reservation)
+            && state.Promotion.WouldDisplace(pod, found.Row);
     }
 
     /// <summary>Selects victims for all pods of a gang that must start together, or for none of them.</summary>

@@ -38,6 +38,17 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
         return pod.Priority <= hold.Priority ? hold.NodeName : null;
     }
 
+    /// <summary>Returns whether <see cref="Protect"/> would take back a pending pod's placement on a row.</summary>
+    public bool WouldDisplace(ScheduledPod pod, int row)
+    {
+        if (!state.Features.PromotesBorrowers || !state.Queues.Tree.HasRevocableUsage) return false;
+        var trial = new Trial(state);
+        trial.Nominate(pod, row);
+        var displaces = state.Revocable.DisplacedBy(pod).Count > 0;
+        trial.Discard();
+        return displaces;
+    }
+
     /// <summary>Takes back the placements that would displace a borrower.</summary>
     /// <param name="placed">Pods that are about to be bound. Those that return to pending are removed.</param>
     /// <returns>Whether any was taken back, so that another round may place more.</returns>
