@@ -34,17 +34,7 @@ use_seaweedfs() {
 # Puts containerd 2 on the PATH. Debian 12 has 1.6, so this unpacks a later release's package.
 use_containerd2() {
   export PATH=$tools/containerd2/usr/bin:$PATH
-  [ ! -d "$tools/containerd2" ] || return 0
-  (
-    work=$(mktemp -d -p "$tools")
-    trap 'rm -r "$work"' EXIT
-    mkdir "$work/lists" "$work/none"
-    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $(.ci/debian mirror) forky main" >"$work/list"
-    apt=(apt-get -qq -o Dir::Etc::sourcelist="$work/list" -o Dir::Etc::sourceparts="$work/none" -o Dir::Cache="$work"
-      -o Dir::State::lists="$work/lists" -o Dir::State::status=/dev/null -o APT::Sandbox::User=root)
-    cd "$work" && "${apt[@]}" update && "${apt[@]}" download containerd && dpkg -x containerd_2.*.deb root &&
-      mv root "$tools/containerd2"
-  )
+  [ -d "$tools/containerd2" ] || .ci/debian unpack forky containerd "$tools/containerd2"
 }
 
 native_inputs_hash() {

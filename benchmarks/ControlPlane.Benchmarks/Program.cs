@@ -28,6 +28,7 @@ return await Arguments.RunAsync(async () => args switch
     ["abuse", .. var words] => await AbuseScenario.RunAsync(words),
     ["start", .. var words] => await StartScenario.RunAsync(words),
     ["versus", .. var words] => await VersusScenario.RunAsync(words),
+    ["lists", .. var words] => await ListScenario.RunAsync(words),
     ["fleet", .. var words] => await FleetScenario.RunAsync(words),
     ["agents", .. var words] => await FleetMain.RunAsync(words),
     ["api", .. var words] => await ApiScenario.RunAsync(words),

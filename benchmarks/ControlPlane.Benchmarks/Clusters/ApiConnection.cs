@@ -67,6 +67,21 @@ internal sealed class ApiConnection : IDisposable
         _http.SendAsync(new HttpRequestMessage(method, path) { Content = body },
             HttpCompletionOption.ResponseHeadersRead, cancellationToken);
 
+    /// <summary>Asks for one media type, and completes when the headers arrive.</summary>
+    /// <exception cref="InvalidOperationException">The server rejected it, or chose another type.</exception>
+    public async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, string accept)
+    {
+        request.Headers.TryAddWithoutValidation("Accept", accept);
+        var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        var type = response.Content.Headers.ContentType?.MediaType;
+        if (response.IsSuccessStatusCode && type == accept.Split(';')[0]) return response;
+        using (response)
+        {
+            var body = response.IsSuccessStatusCode ? $"the type is {type}" : await response.Content.ReadAsStringAsync();
+            throw new InvalidOperationException($"{request.Method} {request.RequestUri}: {body}");
+        }
+    }
+
     /// <summary>Starts a GET on the one HTTP/2 connection, and completes when the headers arrive.</summary>
     public Task<HttpResponseMessage> OpenHttp2Async(string path, CancellationToken cancellationToken) =>
         _http.SendAsync(new(HttpMethod.Get, path)

@@ -1,11 +1,12 @@
+using System.Diagnostics;
 using System.Globalization;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>Prints the memory of a host's server, agent and ingress proxy while they have nothing to do.</summary>
+/// <summary>Prints the memory and the CPU time of an idle host's server, agent and ingress proxy.</summary>
 /// <remarks>
-/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- idle-host [--seconds 40]</c>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- idle-host [--seconds 60]</c>
 /// </remarks>
 internal static class IdleHostScenario
 {
@@ -20,10 +21,12 @@ internal static class IdleHostScenario
           "controlplane.dev/ingress-http": "127.0.0.1:0", "controlplane.dev/ingress-https": "127.0.0.1:0"}}}
         """;
 
+    private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(40);
+
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var seconds = arguments.Number("seconds", 40);
+        var seconds = arguments.Number("seconds", 60);
         arguments.RejectOthers();
         using var scratch = new Scratch();
         var address = $"127.0.0.1:{Scratch.FreePorts(1)[0]}";
@@ -37,11 +40,14 @@ internal static class IdleHostScenario
         await connection.PatchAsync("/api/v1/nodes/host", IngressNode, CancellationToken.None);
         await connection.CreateAsync(Ingresses, Ingress, CancellationToken.None);
         using var proxy = await ProxyProcess.FindAsync(connection);
+        (string Name, int Id)[] processes = [("server", server.Id), ("agent", agent.Id), ("proxy", proxy.Id)];
+        await Task.Delay(SettleTime);
+        var before = processes.ToDictionary(process => process.Id, process => CpuMillisecondsOf(process.Id));
         await Task.Delay(TimeSpan.FromSeconds(seconds));
 
-        (string Name, int Id)[] processes = [("server", server.Id), ("agent", agent.Id), ("proxy", proxy.Id)];
-        foreach (var (name, id) in processes) Print(name, [id]);
-        Print("total", [.. processes.Select(process => process.Id)]);
+        var cpu = before.ToDictionary(one => one.Key, one => (CpuMillisecondsOf(one.Key) - one.Value) / seconds);
+        foreach (var (name, id) in processes) Print(name, [id], cpu[id]);
+        Print("total", [.. cpu.Keys], cpu.Values.Sum());
 
         // A pod outlives its agent.
         agent.Terminate();
@@ -51,8 +57,15 @@ internal static class IdleHostScenario
     }
 
     // The proportional set size counts a page that the processes share once.
-    private static void Print(string name, int[] ids) => Console.WriteLine(
-        $"{name,-7} {MebibytesOf(ids, "Pss_Anon:"),4} MiB private, {MebibytesOf(ids, "Pss:"),4} MiB with mapped files");
+    private static void Print(string name, int[] ids, double cpu) => Console.WriteLine(
+        $"{name,-7} {MebibytesOf(ids, "Pss_Anon:"),4} MiB private, {MebibytesOf(ids, "Pss:"),4} MiB with mapped files, "
+        + $"{cpu,4:0.0} ms of CPU a second");
+
+    private static double CpuMillisecondsOf(int id)
+    {
+        using var process = Process.GetProcessById(id);
+        return process.TotalProcessorTime.TotalMilliseconds;
+    }
 
     private static long MebibytesOf(int[] ids, string label) => ids
         .SelectMany(id => File.ReadLines($"/proc/{id}/smaps_rollup"))

@@ -14,7 +14,7 @@ internal static class LoadAccount
         foreach (var (path, fields) in new[]
         {
             ($"{Rbac}/clusterroles", """
-                "rules":[{"apiGroups":[""],"resources":["configmaps","pods","nodes"],
+                "rules":[{"apiGroups":["","apps"],"resources":["configmaps","pods","nodes","deployments"],
                 "verbs":["create","get","patch","list","watch"]}]
                 """),
             ($"{Rbac}/clusterrolebindings", """

@@ -36,6 +36,13 @@ internal sealed record ServedStore(string Name,
         "--heartbeat-interval", "50", "--election-timeout", "500",
     ]) : null;
 
+    /// <summary>Returns the last word of the first line of <c>--version</c>.</summary>
+    public async Task<Version> ReadVersionAsync()
+    {
+        var printed = await BinaryProcess.RunAsync(Program, Path.GetTempPath(), null, ["--version"]);
+        return Version.Parse(printed.Output.Split('\n')[0].Split(' ')[^1]);
+    }
+
     private static string? FindProgram(string name) =>
         (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
         .Select(directory => Path.Combine(directory, name)).FirstOrDefault(File.Exists);

@@ -32,8 +32,8 @@ internal static class StoreScenario
         var header = await HeaderAsync(runs, plan);
         if (ServedStore.Etcd is null)
         {
-            Console.Error.WriteLine("ETCD IS NOT INSTALLED: its rows and all ratios are missing. Debian has "
-                + "it in the package etcd-server.");
+            Console.Error.WriteLine("ETCD IS NOT INSTALLED: its rows and all ratios are missing. To get it: "
+                + ".ci/debian unpack trixie etcd-server DIR");
         }
 
         for (var run = 0; run < runs; run++)
@@ -173,8 +173,7 @@ internal static class StoreScenario
     {
         var processor = File.ReadLines("/proc/cpuinfo")
             .FirstOrDefault(line => line.StartsWith("model name"))?.Split(':')[1].Trim();
-        var etcd = ServedStore.Etcd is { } store ? (await BinaryProcess.RunAsync(
-            store.Program, Path.GetTempPath(), null, ["--version"])).Output.Split('\n')[0] : "etcd not installed";
+        var etcd = ServedStore.Etcd is { } store ? $"etcd {await store.ReadVersionAsync()}" : "etcd not installed";
         return $"""
             {DateTime.UtcNow.ToString("yyyy-MM-dd HH:mm", CultureInfo.InvariantCulture)} UTC, {Environment.ProcessorCount} × {processor},
             .NET {Environment.Version}, {etcd}, load average at the start {LoadAverage()}.

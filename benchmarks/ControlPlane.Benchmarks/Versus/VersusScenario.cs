@@ -12,11 +12,12 @@ namespace ControlPlane.Benchmarks.Versus;
 internal sealed class VersusScenario(VersusTable table, string? kubernetes, int nodeCount, int podCount)
 {
     private static readonly string[] Verbs = ["create", "get", "patch", "list"];
+    private static readonly Version EtcdVersionMin = new(3, 5, 13);
 
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var part = arguments.OneOf("all", "idle", "api", "watch", "pods", "store");
+        var part = arguments.OneOf("all", "idle", "api", "charts", "watch", "pods", "store");
         var table = new VersusTable(Math.Max(1, arguments.Number("turns", 5)));
         var nodes = arguments.Number("nodes", 5000);
         var pods = arguments.Number("pods", 2000);
@@ -30,14 +31,24 @@ internal sealed class VersusScenario(VersusTable table, string? kubernetes, int 
                 + "`micromamba create -p DIR -c conda-forge kubernetes-server=1.34`");
         }
 
+        if (!isAlone) await RequireCurrentEtcdAsync();
         var scenario = new VersusScenario(table, kubernetes is null ? null : Path.GetFullPath(kubernetes), nodes, pods);
         if (part is "all" or "api") await scenario.OnNewClustersAsync(scenario.MeasureApiAsync);
+        if (part is "all" or "charts") await scenario.OnNewClustersAsync(scenario.MeasureChartsAsync);
         if (part is "all" or "watch") await scenario.OnNewClustersAsync(scenario.MeasureWatchesAsync);
         if (part is "all" or "pods") await scenario.OnNewClustersAsync(scenario.MeasurePodsAsync);
         if (part is "all" or "idle") await scenario.OnNewClustersAsync(scenario.MeasureIdleAsync);
         if (part is "all" or "store") await scenario.MeasureStoreAsync();
         if (chart.Length > 0) await File.WriteAllTextAsync(chart, table.ToSvg());
         return 0;
+    }
+
+    private static async Task RequireCurrentEtcdAsync()
+    {
+        var version = await ServedStore.Etcd!.ReadVersionAsync();
+        if (version >= EtcdVersionMin) return;
+        throw new WrongWordException($"the etcd on the PATH is {version}, and kube-apiserver needs {EtcdVersionMin} to "
+            + "list from its cache; run `.ci/debian unpack trixie etcd-server DIR`, and put DIR/usr/bin first");
     }
 
     private async Task OnNewClustersAsync(Func<Contender[], Task> measure)
@@ -73,6 +84,22 @@ internal sealed class VersusScenario(VersusTable table, string? kubernetes, int 
         });
     }
 
+    private async Task MeasureChartsAsync(Contender[] contenders)
+    {
+        var loads = Array.ConvertAll(contenders, one => new ChartLoad(one, podCount));
+        foreach (var load in loads) Console.Error.WriteLine($"a pod has {await load.PrepareAsync():N0} bytes in JSON");
+        foreach (var row in ChartLoad.Rows)
+        {
+            await table.MeasureAsync(loads, warmUpCount: 1, [(row.Name, " µs")], async (load, turn) =>
+            {
+                await WaitUntilIdleAsync(contenders, CancellationToken.None);
+                return [await row.MeasureAsync(load, turn)];
+            });
+        }
+
+        foreach (var load in loads) load.Dispose();
+    }
+
     private Task MeasureWatchesAsync(Contender[] contenders) => table.MeasureAsync(
         contenders, warmUpCount: 4,
         [("CPU per watch delivery", " µs"), ("Median watch latency", " ms"), ("p99 of watch latency", " ms")],
@@ -93,33 +120,30 @@ internal sealed class VersusScenario(VersusTable table, string? kubernetes, int 
                     """, token));
         }
 
-        (string, string)[] rows =
-        [
-            ($"Pods bound on {nodeCount:N0} nodes", "/s"), ("CPU per bound pod", " µs"),
-            ("CPU per pod with a chart's preferences", " µs"),
-        ];
-        await table.MeasureAsync(clusters, warmUpCount: 2, rows, async (cluster, turn) =>
-        {
-            var plain = await BindAsync($"p{turn}-", (prefix, number) => ScaleScenario.Pod(prefix, number, false));
-            var chart = await BindAsync($"c{turn}-", ChartPod);
-            return [plain.PerSecond, plain.CpuMicroseconds, chart.CpuMicroseconds];
+        // Plain pods go first, because their scoring must consider the terms of all pods that are already bound.
+        await table.MeasureAsync(
+            clusters, warmUpCount: 1, [($"Plain pods bound on {nodeCount:N0} nodes", "/s"), ("CPU per plain pod", " µs")],
+            (cluster, turn) => BindAsync(cluster, $"p{turn}-", (prefix, at) => ScaleScenario.Pod(prefix, at, false)));
+        await table.MeasureAsync(
+            clusters, warmUpCount: 0, [("Pods with preferences bound", "/s"), ("CPU per pod with preferences", " µs")],
+            (cluster, turn) => BindAsync(cluster, $"c{turn}-", PreferringPod));
 
-            async Task<(double PerSecond, double CpuMicroseconds)> BindAsync(string name, Func<string, int, string> pod)
-            {
-                using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(10));
-                await WaitUntilIdleAsync(contenders, timeout.Token);
-                var before = cluster.Contender.ProcessorTime();
-                var clock = Stopwatch.StartNew();
-                await ScaleScenario.CreateAndBindAsync(
-                    cluster.Api, name, podCount, Contender.ClientCount, at => pod(name, at), null, timeout.Token);
-                var cpu = cluster.Contender.ProcessorTime() - before;
-                return (podCount / clock.Elapsed.TotalSeconds, cpu.TotalMicroseconds / podCount);
-            }
-        });
+        async Task<double[]> BindAsync(
+            (Contender Contender, ApiConnection Api) cluster, string name, Func<string, int, string> pod)
+        {
+            using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(10));
+            await WaitUntilIdleAsync(contenders, timeout.Token);
+            var before = cluster.Contender.ProcessorTime();
+            var clock = Stopwatch.StartNew();
+            await ScaleScenario.CreateAndBindAsync(
+                cluster.Api, name, podCount, Contender.ClientCount, at => pod(name, at), null, timeout.Token);
+            var cpu = cluster.Contender.ProcessorTime() - before;
+            return [podCount / clock.Elapsed.TotalSeconds, cpu.TotalMicroseconds / podCount];
+        }
     }
 
     // Apps of three pods, which prefer different hosts and zones.
-    private static string ChartPod(string prefix, int number)
+    private static string PreferringPod(string prefix, int number)
     {
         var labels = $$"""{"app.kubernetes.io/name":"web","app.kubernetes.io/instance":"{{prefix}}{{number / 3}}"}""";
         return $$"""

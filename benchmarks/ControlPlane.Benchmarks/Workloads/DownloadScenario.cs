@@ -1,6 +1,6 @@
 using System.Text.Json;
-using ControlPlane.Agent.Linux;
 using ControlPlane.Benchmarks.Clusters;
+using ControlPlane.Benchmarks.Loads;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Workloads;
@@ -31,23 +31,8 @@ internal static class DownloadScenario
         var file = cluster.Scratch["shared/long"];
         await File.WriteAllLinesAsync(file, Enumerable.Repeat(new string('x', LineBytes), LineCount));
         await cluster.RunJobAsync("long", PodCount, $"cat {file}");
-        var isV2 = ControlGroup.V1Hierarchies.Count == 0;
-        var cgroup = $"{ControlGroup.HostRoot}/{(isV2 ? "" : "memory/")}controlplane-benchmark-{Guid.NewGuid():n}";
-        var server = cluster.Group.Server(0);
-        Directory.CreateDirectory(cgroup);
-        try
-        {
-            // A process that moves is charged only for what it allocates afterward.
-            File.WriteAllText($"{cgroup}/{(isV2 ? "memory.max" : "memory.limit_in_bytes")}", $"{LimitMebibytes}M");
-            File.WriteAllText($"{cgroup}/cgroup.procs", $"{server.Id}");
-            Console.WriteLine($"The server has {server.ResidentBytes() >> 20} MiB, and may add {LimitMebibytes} MiB.");
-            await DownloadAllAsync(cluster);
-        }
-        finally
-        {
-            if (!server.HasExited) await cluster.Group.KillAsync(0);
-            Directory.Delete(cgroup);
-        }
+        await using var limit = new GrowthLimit(cluster.Group.Server(0), LimitMebibytes);
+        await DownloadAllAsync(cluster);
     }
 
     private static async Task DownloadAllAsync(JobCluster cluster)
