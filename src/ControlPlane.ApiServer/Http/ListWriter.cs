@@ -16,8 +16,9 @@ using ControlPlane.Store;
 namespace ControlPlane.ApiServer.Http;
 
 /// <summary>Streams a list item by item in any format. Memory use is bounded by the largest item.</summary>
-internal sealed class ListWriter(
-    ListPage page, ResourceDescriptor resource, ResponseFormat form, IYamlCodec? yaml, DateTimeOffset now)
+/// <param name="sizes">Null for a list that is too small to be worth remembering.</param>
+internal sealed class ListWriter(ListPage page, ResourceDescriptor resource, ResponseFormat form, IYamlCodec? yaml,
+    ProtobufSizes? sizes, DateTimeOffset now)
 {
     private static readonly JsonWriterOptions Pretty = new()
     {
@@ -31,6 +32,8 @@ internal sealed class ListWriter(
     private readonly byte[] _stored = StoredForm.HeadOf(resource.Kind.ApiVersion, resource.Kind.Kind);
     private readonly NullFields _nulls = NullFields.Of(resource.Kind);
     private readonly ArrayBufferWriter<byte> _item = new();
+
+    private GroupVersionKind ItemKind => form.Shape == ResponseShape.Object ? resource.Kind : PartialKind;
 
     public Task WriteAsync(PipeWriter output, CancellationToken cancellationToken) => form switch
     {
@@ -114,16 +117,17 @@ internal sealed class ListWriter(
         await output.SendAsync(cancellationToken);
     }
 
-    // Protobuf is length-prefixed, so the items are encoded twice: once to measure them and once to send them. Keeping
-    // them in between would cost each reader the size of the list.
+    // Protobuf is length-prefixed, so an item of unknown size is encoded twice: once to measure it and once to send it.
+    // Keeping the items in between would cost each reader the size of the list.
     private async Task WriteProtobufAsync(PipeWriter output, CancellationToken cancellationToken)
     {
         var encoder = new DirectProtobufEncoder();
         long size = 0;
         long sizeAtYield = 0;
+        Func<Record, int> measure = record => EncodeItem(record, encoder).Length;
         foreach (var record in page.Records)
         {
-            var length = EncodeItem(record, encoder).Length;
+            var length = sizes?.GetOrAdd(record, ItemKind, measure) ?? measure(record);
             size += ProtobufTranscoder.ItemHead(length).Length + length;
             if (size - sizeAtYield < ChunkedWriter.SizeBytes) continue;
             sizeAtYield = size;
@@ -136,12 +140,15 @@ internal sealed class ListWriter(
         foreach (var record in page.Records)
         {
             var item = EncodeItem(record, encoder);
-            output.Write(ProtobufTranscoder.ItemHead(item.Length));
+            var head = ProtobufTranscoder.ItemHead(item.Length);
+            size -= head.Length + item.Length;
+            output.Write(head);
             if (item.Length > ChunkedWriter.SizeBytes) await output.WriteChunkedAsync(item, cancellationToken);
             else output.Write(item.Span);
             await output.SendWhenFullAsync(cancellationToken);
         }
 
+        Invariant.That(size == 0);
         output.Write(ProtobufTranscoder.ListEnd);
         await output.SendAsync(cancellationToken);
     }
@@ -152,8 +159,7 @@ internal sealed class ListWriter(
         var isWhole = form.Shape == ResponseShape.Object;
         if (isWhole) StoredForm.WriteWithResourceVersion(_item, record.Value.Span, record.Modified.Value);
         else ObjectEncoder.WritePartialMetadata(_item, StoredObjects.ToObject(resource, record), form.MetaVersion);
-        var kind = isWhole ? resource.Kind : PartialKind;
-        Invariant.That(ProtobufTranscoder.TryEncodeItemJson(_item.WrittenSpan, kind, encoder, out var item));
+        Invariant.That(ProtobufTranscoder.TryEncodeItemJson(_item.WrittenSpan, ItemKind, encoder, out var item));
         return item;
     }
 

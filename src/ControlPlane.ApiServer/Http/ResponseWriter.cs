@@ -26,6 +26,8 @@ internal sealed class ResponseWriter(IYamlCodec? yaml, TimeProvider time)
     // Kubernetes' threshold. Smaller responses are not worth compressing.
     private const int GzipThresholdBytes = 128 * 1024;
 
+    private readonly ProtobufSizes _protobufSizes = new();
+
     private static readonly JsonSerializerOptions Pretty = new()
     {
         WriteIndented = true,
@@ -82,8 +84,9 @@ internal sealed class ResponseWriter(IYamlCodec? yaml, TimeProvider time)
             resource.Kind, page.Records.Select(record => StoredObjects.ToObject(resource, record)));
         long storedSize = 0;
         foreach (var record in page.Records) storedSize += record.Value.Length;
-        var writer = new ListWriter(page, resource, form, yaml, time.GetUtcNow());
-        if (storedSize <= ChunkedWriter.SizeBytes)
+        var isSmall = storedSize <= ChunkedWriter.SizeBytes;
+        var writer = new ListWriter(page, resource, form, yaml, isSmall ? null : _protobufSizes, time.GetUtcNow());
+        if (isSmall)
         {
             // Buffer small responses, so that they have a Content-Length.
             var buffer = new MemoryStream((int)storedSize + 1024);
