@@ -63,12 +63,12 @@ internal sealed class TaskSupervisor(ILogger logger, TimeProvider time) : IAsync
     /// </summary>
     public void Adopt(string name, Task task) => Track(name, ObserveAsync(name, task));
 
-    /// <summary>Repeats a round, and waits for the interval before each one.</summary>
+    /// <summary>Repeats a round, and waits <see cref="SharedRounds">about</see> the interval before each one.</summary>
     public void Every(string name, TimeSpan interval, Func<CancellationToken, Task> round) => Run(name, async token =>
     {
         while (true)
         {
-            await Task.Delay(interval, time, token);
+            await time.WaitForRoundAsync(interval, token);
             await round(token);
         }
     });

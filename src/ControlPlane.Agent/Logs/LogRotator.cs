@@ -25,6 +25,7 @@ internal sealed class LogRotator(TaskSupervisor tasks, TimeProvider time, long s
     public const string AllowanceExtension = ".allowance";
 
     private readonly ConcurrentDictionary<string, TrackedLog> _logs = new();
+    private readonly OnDemandPoll _poll = new(time);
 
     /// <summary>Raises the limit of a running container's log, or with 0 returns it to the usual one.</summary>
     public static void SetAllowance(string stem, long sizeBytes)
@@ -36,8 +37,16 @@ internal sealed class LogRotator(TaskSupervisor tasks, TimeProvider time, long s
         file.SetLength(sizeBytes / DropSizeBytes);
     }
 
+    /// <summary>Polls the logs while there are any.</summary>
+    public void Start(TimeSpan interval) =>
+        tasks.Run(TaskName, stopping => _poll.RunAsync(interval, () => !_logs.IsEmpty, PollAll, stopping));
+
     /// <summary>Starts tracking a log.</summary>
-    public void Add(string stem) => _logs[stem] = new(stem);
+    public void Add(string stem)
+    {
+        _logs[stem] = new(stem);
+        _poll.Wake();
+    }
 
     /// <summary>Indexes the remaining bytes of a log and stops tracking it.</summary>
     public void Remove(string stem)

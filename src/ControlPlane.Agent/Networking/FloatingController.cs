@@ -71,7 +71,7 @@ internal sealed class FloatingController(
             }
 
             _report = report;
-            await Task.Delay(report?.Error is null ? Interval : RetryInterval, time, cancellationToken);
+            await time.WaitForRoundAsync(report?.Error is null ? Interval : RetryInterval, cancellationToken);
         }
     }
 

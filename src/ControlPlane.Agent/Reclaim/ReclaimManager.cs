@@ -84,7 +84,7 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
                     Forecast();
                 }
 
-                await Task.Delay(hasBorrowers ? PressureInterval : IdleInterval, time, cancellationToken);
+                await time.WaitForRoundAsync(hasBorrowers ? PressureInterval : IdleInterval, cancellationToken);
             }
         }
         finally

@@ -53,7 +53,7 @@ internal sealed class RevocableReporter(
         {
             var (eviction, offer) = read();
             await ReportAsync(offer, cancellationToken);
-            await Task.WhenAny(eviction, Task.Delay(Interval, time, cancellationToken));
+            await Task.WhenAny(eviction, time.WaitForRoundAsync(Interval, cancellationToken));
         }
     }
 

@@ -22,14 +22,17 @@ internal sealed record HostSample(
     public static HostSample Read(IEnumerable<PodActor> pods, IHostRuntime runtime)
     {
         var sessions = new Dictionary<int, SessionSample>();
-        foreach (var directory in Directory.EnumerateDirectories("/proc"))
+        var actors = pods.ToList();
+
+        // Only the sessions of containers are ever looked up.
+        foreach (var directory in actors.Count > 0 ? Directory.EnumerateDirectories("/proc") : [])
         {
             if (!char.IsAsciiDigit(directory["/proc/".Length])) continue;
             if (TryReadProcess(directory) is not var (session, used)) continue;
             sessions[session] = sessions.TryGetValue(session, out var others) ? others + used : used;
         }
 
-        foreach (var actor in pods)
+        foreach (var actor in actors)
         {
             foreach (var (index, attempt) in actor.Running())
             {

@@ -9,6 +9,7 @@ using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
 
@@ -43,7 +44,7 @@ internal sealed partial class AvailabilityMonitor(
         {
             if (configMap is not null) await TryAsync(() => configMap.EnsureAsync(stopping), stopping);
             if (services.All.Any(IsDue)) await TryAsync(() => CheckAsync(stopping), stopping);
-            await Task.Delay(RoundPeriod, Time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Time.WaitForRoundAsync(RoundPeriod, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

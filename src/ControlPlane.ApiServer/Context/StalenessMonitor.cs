@@ -1,4 +1,5 @@
 using ControlPlane.Api.Errors;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Store;
 using Microsoft.Extensions.Logging;
@@ -53,7 +54,7 @@ internal sealed class StalenessMonitor(IReplicatedStore store, TimeProvider time
     {
         for (string? logged = null; ;)
         {
-            await Task.Delay(Interval, time, cancellationToken);
+            await time.WaitForRoundAsync(Interval, cancellationToken);
             lock (_lock) Check(timeout, cancellationToken);
             var reason = _reason;
             if (reason == logged) continue;

@@ -7,6 +7,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Writes;
+using ControlPlane.Platform;
 using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Hosting;
@@ -43,7 +44,7 @@ internal sealed class EndpointPublisher(
     {
         while (true)
         {
-            await Task.Delay(Interval, Time, cancellationToken);
+            await Time.WaitForRoundAsync(Interval, cancellationToken);
             _stuck.Update(store.Members);
 
             // It would list itself as ready, and judge the others by old state.

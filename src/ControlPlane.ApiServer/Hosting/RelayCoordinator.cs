@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Hosting;
@@ -43,7 +44,7 @@ internal sealed class RelayCoordinator(
             while (true)
             {
                 await SyncAsync(isReady());
-                await Task.Delay(Interval, context.Time, cancellationToken);
+                await context.Time.WaitForRoundAsync(Interval, cancellationToken);
             }
         }
         finally

@@ -169,7 +169,7 @@ internal sealed class ClusterWatch
             await Task.WhenAll(_watched.Values).WaitAsync(stopping);
             ReadServer();
             _listed.TrySetResult();
-            await Task.Delay(DiscoveryInterval, _time, stopping);
+            await _time.WaitForRoundAsync(DiscoveryInterval, stopping);
         }
     }
 

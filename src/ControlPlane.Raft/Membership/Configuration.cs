@@ -44,8 +44,9 @@ public sealed record Configuration(
     public static Configuration Of(IEnumerable<Member> voters) => new([.. voters.OrderBy(voter => voter.Id)], [], []);
 
     /// <summary>All members that receive the log, without duplicates.</summary>
-    public IEnumerable<Member> Members =>
-        Voters.Concat(OutgoingVoters).Concat(Learners).DistinctBy(member => member.Id);
+    public IEnumerable<Member> Members => OutgoingVoters.IsEmpty && Learners.IsEmpty
+        ? Voters
+        : Voters.Concat(OutgoingVoters).Concat(Learners).DistinctBy(member => member.Id);
 
     public bool IsVoter(ReplicaId id) =>
         Voters.Any(voter => voter.Id == id) || OutgoingVoters.Any(voter => voter.Id == id);

@@ -43,7 +43,7 @@ internal sealed class BackupScheduler(BackupConfiguration configuration, BackupS
         while (true)
         {
             await CheckAsync(stop);
-            await Task.Delay(CheckInterval, time, stop);
+            await time.WaitForRoundAsync(CheckInterval, stop);
         }
     }
 

@@ -1,3 +1,5 @@
+using ControlPlane.Platform;
+
 namespace ControlPlane.Server.Hosting;
 
 /// <summary>
@@ -8,7 +10,7 @@ internal static class HeapGrowthGc
 {
     // Writes of large documents leave over 100 MiB of garbage a second.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan SmallHeapInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan SmallHeapInterval = TimeSpan.FromMilliseconds(250);
 
     // Up to this live size, a GC is cheap enough to run for a fixed amount of garbage.
     private const long SmallLiveBytesMax = 256 << 20, SmallGarbageBytesMax = 32 << 20;
@@ -36,11 +38,11 @@ internal static class HeapGrowthGc
         // The index of the latest GC at the time of our last request. While it is still the latest, our GC is in
         // progress.
         var requestedAfter = -1L;
-        using var timer = new PeriodicTimer(Interval);
-        while (await timer.WaitForNextTickAsync(cancellationToken))
+        var isSmall = false;
+        while (true)
         {
-            var isSmall = GC.GetTotalMemory(forceFullCollection: false) <= SmallHeapGc.HeapBytesMax;
-            timer.Period = isSmall ? SmallHeapInterval : Interval;
+            await TimeProvider.System.WaitForRoundAsync(isSmall ? SmallHeapInterval : Interval, cancellationToken);
+            isSmall = GC.GetTotalMemory(forceFullCollection: false) <= SmallHeapGc.HeapBytesMax;
             if (isSmall) continue;
             var background = GC.GetGCMemoryInfo(GCKind.Background);
             var blocking = GC.GetGCMemoryInfo(GCKind.FullBlocking);

@@ -1,3 +1,5 @@
+using ControlPlane.Platform;
+
 namespace ControlPlane.Server.Hosting;
 
 /// <summary>
@@ -19,7 +21,7 @@ internal sealed class SmallHeapGc
     private const long QuietBytes = 64 << 10;
 
     private static readonly TimeSpan BusyInterval = TimeSpan.FromMilliseconds(25);
-    private static readonly TimeSpan QuietInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan QuietInterval = TimeSpan.FromMilliseconds(250);
 
     // The heap size after the last full collection, and after the last one of any generation.
     private long _liveBytes;
@@ -32,14 +34,15 @@ internal sealed class SmallHeapGc
         var time = TimeProvider.System;
         var heapBytes = 0L;
         var started = time.GetTimestamp();
-        using var timer = new PeriodicTimer(BusyInterval);
-        while (await timer.WaitForNextTickAsync(cancellationToken))
+        var interval = BusyInterval;
+        while (true)
         {
+            await time.WaitForRoundAsync(interval, cancellationToken);
             var before = heapBytes;
             heapBytes = GC.GetTotalMemory(forceFullCollection: false);
             var isBusy = heapBytes <= HeapBytesMax && Math.Abs(heapBytes - before) >= QuietBytes;
-            var backedOff = timer.Period < QuietInterval ? 2 * timer.Period : timer.Period;
-            timer.Period = isBusy ? BusyInterval : backedOff;
+            var backedOff = 2 * interval < QuietInterval ? 2 * interval : QuietInterval;
+            interval = isBusy ? BusyInterval : backedOff;
             var now = time.GetElapsedTime(started);
             if (pacer.DueGeneration(heapBytes, now) is not { } generation) continue;
             GC.Collect(generation, GCCollectionMode.Forced, blocking: true, compacting: true);

@@ -52,7 +52,7 @@ internal sealed class NotificationController(
             if (latest != snapshot) report = Recovery.ReportOf(latest);
             snapshot = latest;
             await notifier.NotifyAsync(report, surveys.Latest, stop);
-            await Task.Delay(CheckInterval, context.Time, stop);
+            await context.Time.WaitForRoundAsync(CheckInterval, stop);
         }
     }
 }

@@ -13,7 +13,7 @@ namespace ControlPlane.Server.Security;
 internal sealed class KeySync(string name, PkiDirectory identity, IReplicatedStore store)
 {
     // Also the time for which a server can lag in enforcing a revocation that it has replicated.
-    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
+    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
@@ -58,7 +58,7 @@ internal sealed class KeySync(string name, PkiDirectory identity, IReplicatedSto
                 pause = RetryInterval;
             }
 
-            await Task.Delay(pause, tasks.Stopping);
+            await TimeProvider.System.WaitForRoundAsync(pause, tasks.Stopping);
         }
     }
 

@@ -80,7 +80,7 @@ internal sealed class ProcessRuntime : IHostRuntime
 
     public string? ReclaimObstacle { get; } = RunCgroups.FindReclaimObstacle();
 
-    public void Start() => _tasks.Every(LogRotator.TaskName, LogPollInterval, _logs.PollAll);
+    public void Start() => _logs.Start(LogPollInterval);
 
     public ControlGroup? CgroupOf(Pod pod, int container, int attempt) =>
         RunCgroups.Of(StemOf(pod, container, attempt)) is { Exists: true } cgroup ? cgroup : null;
