@@ -102,7 +102,7 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         await Hosts.DestroyAsync(3);
         await RunAsync(gone[0]);
         await UntilAsync(1, BlocksOf("Recover from a bad day", 1)[0], "uploads is on a node that was deleted");
-        await RunAsync(gone[1]);
+        await RunAsync(gone[3]);
         await AssertDataAsync();
 
         // `recover` chooses the nodes. The next faults fill the volume's disk, and spare only the database's host.
@@ -113,9 +113,9 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
             """);
         await AssertDataAsync();
 
-        await RunAsync(gone[2]);
+        await RunAsync(gone[1]);
         Copy("token", to: 4);
-        Assert.Contains("Promoted host-3", await Hosts.OkAsync(4, $"hostname host-3; {gone[3]}"));
+        Assert.Contains("Promoted host-3", await Hosts.OkAsync(4, $"hostname host-3; {gone[2]}"));
     }
 
     private async Task FillDiskAsync()

@@ -49,7 +49,6 @@ public sealed partial class UpgradePageTests
               schedule: '* * * * *'
               jobTemplate:
                 spec:
-                  backoffLimit: 0
                   template:
                     spec:
                       restartPolicy: Never
@@ -103,8 +102,9 @@ public sealed partial class UpgradePageTests
         await UntilRunEndsAsync();
         await Hosts.DestroyAsync(3);
         await RunAsync("controlplane host remove host-3 --powered-off");
-        await RunAsync("controlplane backup recover");
         await JoinAsync(Visitor, "10.0.0.1", isServer: true, "--name host-3");
+        await RunAsync("controlplane backup recover");
         await AssertDataAsync();
+        await UntilAsync(1, $"{Admin}kubectl get databaseserver orders-postgres", "Ready .*3/3");
     }
 }

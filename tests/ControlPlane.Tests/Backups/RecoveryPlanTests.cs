@@ -33,8 +33,10 @@ public sealed class RecoveryPlanTests
     [InlineData("DB@deleted", "DB shop.postgres-17:later", "shop.postgres-17.at-latest.1 by shop-postgres")]
     [InlineData("DB@deleted DB.b@deleted DB.c@deleted", "DB", "by shop-postgres, discarding")]
     [InlineData("DB@deleted DB.b@fenced DB.c@deleted", "DB", "by shop-postgres$")]
-    [InlineData("DB@deleted DB.b@down DB.c@ready", "DB", "rebuild postgres a")]
-    [InlineData("DB@ready DB.b@ready DB.c@deleted", "DB", "rebuild postgres c")]
+    [InlineData("DB@deleted DB.b@down DB.c@ready", "DB", "^member a by shop-postgres$")]
+    [InlineData("DB@ready DB.b@ready DB.c@reused", "DB", "^member c by shop-postgres$")]
+    [InlineData("DB@ready DB.b@ready DB.c@fenced", "DB", "rebuild postgres c")]
+    [InlineData("DB@ready DB.c@deleted", "DB", "rebuild postgres c")]
     public void A_claim_is_restored_only_if_it_is_lost_and_its_history_is_certain(
         string claims, string histories, string expected)
     {
@@ -55,8 +57,27 @@ public sealed class RecoveryPlanTests
         }
 
         var step = Assert.Single(plan);
-        Assert.Matches(expected,
-            step.Advice ?? $"{step.BackupName} by {step.Server}{(step.DiscardsStandbys ? ", discarding" : "")}");
+        Assert.Matches(expected, step.Advice ?? Describe(step));
+    }
+
+    [Fact]
+    public void A_member_is_not_rebuilt_while_each_node_has_another()
+    {
+        string[] names = [Database, $"{Database}.b", $"{Database}.c"];
+        var server = new DatabaseServer { Metadata = new() { Namespace = "ns", Name = "shop-postgres" } };
+        List<PersistentVolume> volumes = [.. names.Zip(["one", "two", "deleted"], VolumeOf)];
+        List<Node> nodes = [NodeOf("one", "True"), NodeOf("two", "True"), NodeOf("down", "Unknown")];
+
+        var step = Assert.Single(new RecoveryPlan([.. names.Select(ClaimOf)], volumes, nodes, [server], []).Find());
+
+        Assert.False(step.IsRecovered);
+        Assert.Contains("add a host", step.Advice);
+    }
+
+    private static string Describe(LostClaim step)
+    {
+        var source = step.RebuiltMember is { } member ? $"member {member}" : step.BackupName;
+        return $"{source} by {step.Server}{(step.DiscardsStandbys ? ", discarding" : "")}";
     }
 
     private static BackupHistory HistoryOf(string text, int index)

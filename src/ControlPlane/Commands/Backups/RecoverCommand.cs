@@ -44,7 +44,7 @@ internal sealed class RecoverCommand(Cluster cluster, Terminal terminal, Cancell
             var recovery = new RecoverCommand(cluster, terminal, stop);
             var lost = await recovery.PlanAsync();
             if (parsed.GetValue(dryRun)) return ExitCode.Success;
-            if (lost.Exists(claim => claim.History is not null))
+            if (lost.Exists(claim => claim.IsRecovered))
             {
                 await confirmation.RequireAsync(parsed, "any later data that those nodes may still have", stop);
             }
@@ -97,6 +97,7 @@ internal sealed class RecoverCommand(Cluster cluster, Terminal terminal, Cancell
 
     private static string[] RowOf(LostClaim claim)
     {
+        if (claim.RebuiltMember is not null) return [claim.Namespace, claim.Name, claim.Node, "the primary's data", ""];
         if (claim.History is not { } history) return [claim.Namespace, claim.Name, claim.Node, "nothing", ""];
         var age = Durations.Age(TimeProvider.System.GetUtcNow() - history.Last);
         var gap = history.EndsAtGap ? ", before a gap" : "";
@@ -106,10 +107,10 @@ internal sealed class RecoverCommand(Cluster cluster, Terminal terminal, Cancell
 
     private async Task RunAsync(List<LostClaim> lost)
     {
-        var failures = lost.Where(claim => claim is { History: null, IsDisposable: false })
+        var failures = lost.Where(claim => claim is { IsRecovered: false, IsDisposable: false })
             .Select(claim => $"{claim.Namespace}/{claim.Name}: {claim.Advice}").ToList();
         var started = new List<(LostClaim Claim, Func<Task<Outcome?>> Read)>();
-        foreach (var claim in lost.Where(claim => claim.History is not null))
+        foreach (var claim in lost.Where(claim => claim.IsRecovered))
         {
             try
             {
@@ -177,7 +178,8 @@ internal sealed class RecoverCommand(Cluster cluster, Terminal terminal, Cancell
         var requested = await Client.RetryOnConflictAsync(key, current => WriteRequestAsync(
             claim, current?.As<DatabaseServer>() ?? throw ApiErrors.NotFound(key.Resource, key.Name)), stop);
         var token = requested.Spec.Request?.Token;
-        string[] advice = claim.History!.Claim == claim.Name ? [] : [DatabaseVersions.AdviceFor(requested.Spec)];
+        var changesVersion = claim.History is { } history && history.Claim != claim.Name;
+        string[] advice = changesVersion ? [DatabaseVersions.AdviceFor(requested.Spec)] : [];
         return async () =>
         {
             var server = await Client.FindAsync<DatabaseServer>(claim.Namespace, key.Name, stop);
@@ -200,25 +202,29 @@ internal sealed class RecoverCommand(Cluster cluster, Terminal terminal, Cancell
         var status = server.Status;
         var earlier = server.Spec.Request;
         var isUnderWay = earlier?.Token == status.RequestToken || earlier?.Token == status.Operation?.Request.Token;
-        if (earlier?.Action == DatabaseAction.Restore && isUnderWay) return server;
-        var request = new JsonObject
-        {
-            ["token"] = status.RequestToken,
-            ["action"] = DatabaseAction.Restore,
-            ["backup"] = claim.BackupName,
-        };
-        if (claim.DiscardsStandbys) request["discard"] = true;
+        var action = claim.RebuiltMember is null ? DatabaseAction.Restore : DatabaseAction.Rebuild;
+        if (earlier?.Action == action && earlier.Member == claim.RebuiltMember && isUnderWay) return server;
         var document = (await Client.GetAsync(server.ToKey(), stop)).ToDocument();
         document.Metadata()["resourceVersion"] = server.Metadata.ResourceVersion;
-        var wanted = DatabaseVersions.Of(server.Spec, claim.History!);
         var spec = document.ObjectOrNew("spec");
+        var request = new JsonObject { ["token"] = status.RequestToken, ["action"] = action };
         spec["request"] = request;
+        if (claim.RebuiltMember is { } member) request["member"] = member;
+        else AddRestore(spec, claim, server);
+        var stored = await Client.UpdateAsync(server.ToKey(), null, JsonBytes.Of(document), WriteQuery.Default, stop);
+        return stored.As<DatabaseServer>();
+    }
+
+    private static void AddRestore(JsonObject spec, LostClaim claim, DatabaseServer server)
+    {
+        var request = spec.ObjectOrNew("request");
+        request["backup"] = claim.BackupName;
+        if (claim.DiscardsStandbys) request["discard"] = true;
+        var wanted = DatabaseVersions.Of(server.Spec, claim.History!);
         spec["version"] = wanted.Version;
         spec["image"] = wanted.Image;
         if (wanted.PatroniImage is null) spec.Remove("patroniImage");
         if (wanted.Image is null) spec.Remove("image");
-        var stored = await Client.UpdateAsync(server.ToKey(), null, JsonBytes.Of(document), WriteQuery.Default, stop);
-        return stored.As<DatabaseServer>();
     }
 
     private sealed record Outcome(string? Failure, IReadOnlyList<string> Notes);

@@ -11,13 +11,19 @@ using ControlPlane.Server.Volumes;
 
 namespace ControlPlane.Commands.Backups;
 
-/// <summary>A claim whose node is fenced or deleted, with either the history to restore or advice.</summary>
+/// <summary>A claim whose node is fenced or deleted, with a history, a member to rebuild, or advice.</summary>
 internal sealed record LostClaim(string Namespace, string Name, string Node)
 {
     public BackupHistory? History { get; init; }
 
     /// <summary>The database that restores it, or null if a VolumeRestore does.</summary>
     public string? Server { get; init; }
+
+    /// <summary>The member of <see cref="Server"/> that is copied from its primary, or null.</summary>
+    public string? RebuiltMember { get; init; }
+
+    /// <summary>Whether <c>backup recover</c> replaces its data.</summary>
+    public bool IsRecovered => History is not null || RebuiltMember is not null;
 
     /// <summary>Whether the claims of its standbys are on deleted nodes, so that they can be given up.</summary>
     public bool DiscardsStandbys { get; init; }
@@ -114,9 +120,19 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
         var standbys = DatabaseMembers.Added.Select(member => Find(lost.Namespace, $"{first!.Metadata.Name}.{member}"))
             .OfType<PersistentVolumeClaim>().ToList();
         var flags = $"-a {database.Stem} -n {lost.Namespace}";
-        if (standbys.Append(first!).Any(member => NodeOf(member) is not null && !IsLost(member)))
+        var hasServer = servers.Exists(
+            server => server.Metadata.Namespace == lost.Namespace && server.Metadata.Name == database.Server);
+        var survivors = standbys.Append(first!).Where(member => NodeOf(member) is not null && !IsLost(member)).ToList();
+        if (survivors.Count > 0)
         {
             var member = DatabaseMembers.MemberOf(claim.Metadata) ?? DatabaseMembers.First;
+
+            // A fenced host may return with its member, and a lone survivor may lack rows.
+            if (hasServer && IsGone(claim) && survivors.Count > 1)
+            {
+                return WithRebuild(lost, database.Server, member, survivors);
+            }
+
             return lost with
             {
                 Advice = $"another member has newer data; run: controlplane app db rebuild postgres {member} {flags}",
@@ -124,8 +140,6 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
         }
 
         if (!ReferenceEquals(claim, first)) return null;
-        var hasServer = servers.Exists(
-            server => server.Metadata.Namespace == lost.Namespace && server.Metadata.Name == database.Server);
         var step = WithHistory(lost, claim);
         if (step.History is null) return step;
         if (!hasServer && (standbys.Count > 0 || step.History.Claim != lost.Name))
@@ -138,6 +152,19 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
         {
             Server = hasServer ? database.Server : null,
             DiscardsStandbys = standbys.Count > 0 && standbys.TrueForAll(IsGone),
+        };
+    }
+
+    private LostClaim WithRebuild(LostClaim lost, string server, string member, List<PersistentVolumeClaim> survivors)
+    {
+        var taken = survivors.Select(NodeOf).ToHashSet();
+        var hasRoom = nodes.Exists(
+            node => node is { IsReady: true, Spec.Unschedulable: false } && !taken.Contains(node.Metadata.Name));
+        if (hasRoom) return lost with { Server = server, RebuiltMember = member };
+        return lost with
+        {
+            Advice = $"no row is lost, but member {member} needs a node without another member; add a host, and run "
+                + "this command again",
         };
     }
 
