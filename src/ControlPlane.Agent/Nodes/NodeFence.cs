@@ -66,8 +66,8 @@ internal sealed class NodeFence(IResourceClient client, HostAddress address, Tim
         throw new NodeFencedException(reason);
     }
 
-    /// <summary>Closes the fence of a host that may have been removed, and whose pods have successors.</summary>
-    public void OnCertificateRejected() => _isRejected = true;
+    /// <summary>Closes the fence of a <see cref="RemovedHost"/>, whose pods have successors.</summary>
+    public void OnRemoved() => _isRejected = true;
 
     public void OnAccepted()
     {

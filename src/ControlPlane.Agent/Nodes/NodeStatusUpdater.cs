@@ -256,16 +256,9 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
                 failures++;
                 if (exception is ApiException { Status.Code: 401 })
                 {
-                    _options.Fence?.OnCertificateRejected();
-                    if (exception.Message != lastRejection)
-                    {
-                        _options.Logger.LogError(
-                            "the API server rejected the token or certificate of node {Node}, as it does after "
-                            + "`controlplane host remove`, so no pod starts. To join again, run `controlplane setup`, "
-                            + "or start the agent with this cluster's join token (--token-file); retrying",
-                            managed.Identity.Name);
-                    }
-
+                    var isRemoved = RemovedHost.IsRejection(exception);
+                    if (isRemoved) _options.Fence?.OnRemoved();
+                    if (exception.Message != lastRejection) LogUnauthorized(managed.Identity.Name, isRemoved);
                     lastRejection = exception.Message;
                 }
                 else if (failures == 5)
@@ -278,6 +271,21 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
                     Backoff.Connections.After(failures, _options.Random.NextDouble()), _time, cancellationToken);
             }
         }
+    }
+
+    private void LogUnauthorized(string node, bool isRemoved)
+    {
+        if (isRemoved)
+        {
+            _options.Logger.LogError(
+                "node {Node} was removed with `controlplane host remove`, so no pod starts. To join again, run "
+                + "`controlplane setup`", node);
+            return;
+        }
+
+        _options.Logger.LogError(
+            "the API server rejected the token or certificate of node {Node}: run `controlplane setup`, or start the "
+            + "agent with this cluster's join token (--token-file) or kubeconfig; retrying", node);
     }
 
     private async Task RegisterOnceAsync(ManagedNode managed, CancellationToken cancellationToken)

@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
@@ -46,6 +47,7 @@ internal sealed class ClientCertificates(CertificateTrust trust)
         {
             // The client may already have a new certificate, which takes a new connection.
             http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+            if (identity.RemovalId is { } mark && trust.IsRevoked(mark)) throw RemovedHost.Rejection();
             throw ApiErrors.Unauthorized("the client certificate was revoked or its CA retired; request a new one");
         }
 
@@ -124,6 +126,7 @@ internal sealed class ClientCertificates(CertificateTrust trust)
         {
             NoticeFrom = CredentialExpiry.NoticeFrom(certificate.NotBefore, certificate.NotAfter),
             OutlivesExpiry = isRenewed && Now <= certificate.NotAfter,
+            RemovalId = caller.IsIn(Caller.Nodes) ? $"{certificate.SerialNumber}/{RemovedHost.MarkOf(user)}" : null,
         };
     }
 
@@ -133,5 +136,8 @@ internal sealed class ClientCertificates(CertificateTrust trust)
 
         /// <summary>Whether the connection stays usable. Only if it was authenticated before the expiry.</summary>
         public bool OutlivesExpiry { get; init; }
+
+        /// <summary>The certificate ID that counts as revoked if a node's host was removed. Null for others.</summary>
+        public string? RemovalId { get; init; }
     }
 }

@@ -56,7 +56,8 @@ internal static class AgentRules
         let ready = node.Node.Items("status", "conditions").FirstOrDefault(one => one.Text("type") == "Ready")
         let cause = ready is null ? ProblemDetector.NeverReported : ready.Text("message")
         let remedy = ready?.Text("status") == "False" ? "remove the cause that its agent reports"
-            : $"start its agent and read its log, or run: kubectl delete node {node.Name}"
+            : $"start its agent and read its log. If its host is gone, run: controlplane host remove {node.Name} "
+                + "--powered-off"
         select new Symptom($"node {node.Name}", "is not ready", remedy)
         {
             Detail = $"node {node.Name} is not ready: {cause}".TrimEnd(' ', ':'),

@@ -216,9 +216,9 @@ internal sealed class ClaimMonitor(ControllerContext context)
     {
         var node = _nodes.Cache.Get(null, nodeName)?.As<Node>();
         if (node?.IsReady == true) return;
+        var removal = node is null ? "" : $"run `controlplane host remove {nodeName} --powered-off`, and ";
         var advice = $"Claim {claim.Name} is on node {nodeName}, which is {(node is null ? "deleted" : "not ready")}. "
-            + $"If it is lost for good, {(node is null ? "" : $"run `kubectl delete node {nodeName}`, and ")}"
-            + RemedyFor(claim, backups);
+            + $"If it is lost for good, {removal}{RemedyFor(claim, backups)}";
         foreach (var pod in PodsOf(claim).Where(pod => IsNews(pod, advice))) Warn(pod, "VolumeNodeLost", advice);
     }
 

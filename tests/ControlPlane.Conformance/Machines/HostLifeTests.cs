@@ -1,5 +1,7 @@
 using System.Text.RegularExpressions;
+using ControlPlane.Client.Configuration;
 using ControlPlane.Harness;
+using ControlPlane.Server.Security;
 
 namespace ControlPlane.Conformance.Machines;
 
@@ -96,6 +98,44 @@ public sealed class HostLifeTests(ITestOutputHelper output) : ShopHosts(output, 
         await ReplaceAsync();
     }
 
+    [SlowFact]
+    public async Task Setup_repairs_a_host_without_its_first_server_or_a_usable_certificate()
+    {
+        await Hosts.StartAsync(4);
+        await Hosts.OkAsync(1, "controlplane setup");
+        for (var host = 2; host <= 3; host++) await JoinAsync(host, "10.0.0.1", isServer: true);
+        await JoinAsync(4, "10.0.0.3");
+        await Hosts.DestroyAsync(3);
+        Assert.Contains("Ready: host-4", await Hosts.OkAsync(4, "controlplane setup"));
+
+        await RunAsync("controlplane keys revoke --node host-4; controlplane token create --node host-4 > token");
+        await Hosts.OkAsync(4, $"systemctl restart {Agent}");
+        await UntilAsync(4, "cat /var/log/*agent*.log", "rejected the token or certificate");
+        Assert.Contains("was revoked", await Hosts.FailsAsync(4, "controlplane setup"));
+        Copy("token", to: 4);
+        Assert.Contains("Ready: host-4", await Hosts.OkAsync(4, "controlplane setup --token-file token"));
+
+        await IssueInFutureAsync();
+        Assert.Matches("(?s)Restarting the agent.*Ready: host-1", await RunAsync("controlplane setup"));
+
+        await Hosts.OkAsync(2, $"systemctl stop {Server}; ip address flush dev eth0");
+        await Hosts.OkAsync(1, $"systemctl restart {Server}");
+        await UntilAsync(1, $"{Admin}controlplane doctor", "there is no leader");
+        await UntilAsync(2, $"{Admin}timeout 10 controlplane status", "^warning: 10.0.0.2 is not an address of this");
+    }
+
+    // Gives the first host's agent the certificate of a clock that was a week ahead.
+    private async Task IssueInFutureAsync()
+    {
+        await Hosts.OkAsync(1, $"cp -r /var/lib/controlplane/server/pki '{Hosts.Scratch.DirectoryPath}'");
+        var identity = PkiDirectory.OpenOrCreate(Hosts.Scratch.DirectoryPath, [], TimeProvider.System);
+        const string user = "system:node:host-1";
+        var issued = identity.Keys.Active.Authority.IssueClient(user, "system:nodes", DateTimeOffset.UtcNow.AddDays(7));
+        var config = KubeConfigWriter.ToYaml("controlplane", user, [new Uri("https://10.0.0.1:6443")],
+            identity.AuthorityPem, issued.CertificatePem, issued.KeyPem);
+        await File.WriteAllTextAsync(Hosts.PathOn(1, "/var/lib/controlplane/agent/kubeconfig"), config);
+    }
+
     private async Task PrepareAndRebootAsync()
     {
         var impatient = await FailsAsync($"{Prepare} host-3 --timeout 1s");
@@ -120,7 +160,6 @@ public sealed class HostLifeTests(ITestOutputHelper output) : ShopHosts(output, 
     {
         Assert.Contains("the server host-3 responds", await FailsAsync(Remove));
         await Hosts.OkAsync(3, $"systemctl stop {Server}");
-        await UntilAsync(1, $"{Admin}controlplane member list", "host-3 .*unreachable");
         Assert.Contains("the agent of host-3 responds", await FailsAsync(Remove));
 
         await Hosts.OkAsync(3, $"touch /run/shutdown; systemctl stop {Agent}; rm /run/shutdown /var/log/*.log");
@@ -132,7 +171,7 @@ public sealed class HostLifeTests(ITestOutputHelper output) : ShopHosts(output, 
         Assert.Contains("default/data-notes-0", await RunAsync(Remove));
 
         await Hosts.OkAsync(3, $"systemctl start {Server}; systemctl start {Agent}");
-        await UntilAsync(3, "cat /var/log/*agent*.log", "as it does after `controlplane host remove`");
+        await UntilAsync(3, "cat /var/log/*agent*.log", "was removed with `controlplane host remove`");
         Assert.Contains("was removed from the cluster", await Hosts.FailsAsync(3, "controlplane setup"));
         Assert.DoesNotContain("host-3", await RunAsync("kubectl get nodes"));
 

@@ -80,6 +80,7 @@ public sealed class SetupTests(ITestOutputHelper output) : IAsyncDisposable
             () => _hosts.OkAsync(3, "curl -sm 5 -o /dev/null -w '%{http_code}' -H 'Host: web.test' 10.0.0.2 || true"),
             code => code == "503");
         await ShutDownAndBootAsync();
+        await PrepareRebootAndRemoveAsync();
     }
 
     /// <summary>Returns the commands of one block under a heading, without their comments.</summary>
@@ -214,6 +215,29 @@ public sealed class SetupTests(ITestOutputHelper output) : IAsyncDisposable
         await _hosts.OkAsync(3, $"rm /run/shutdown; systemctl start {Agent}");
         await Eventually.BecomesAsync(() => _hosts.OkAsync(1, $"{listPods}; controlplane get nodes"),
             found => Regex.IsMatch(found, "(?s)1/1 +Running.*host-3 +Ready"));
+    }
+
+    private async Task PrepareRebootAndRemoveAsync()
+    {
+        const string shutDown = $"touch /run/shutdown; systemctl stop {Agent}; rm /run/shutdown /var/log/*.log";
+        const string remove = $"{Admin}controlplane host remove host-3 --powered-off";
+        var prepare = Manual("Reboot or shut down a host").Replace("host-2", "host-3");
+        Assert.Contains("Ready: reboot host-3", await _hosts.OkAsync(1, Admin + prepare));
+        Assert.Contains("SchedulingDisabled", await _hosts.OkAsync(1, $"{Admin}controlplane get node host-3"));
+        await _hosts.OkAsync(3, $"""
+            {shutDown}
+            cat /proc/sys/kernel/random/uuid > /run/boot; mount --bind /run/boot /proc/sys/kernel/random/boot_id
+            systemctl start {Agent}
+            """);
+        await Eventually.BecomesAsync(() => _hosts.OkAsync(1, $"{Admin}controlplane get node host-3"),
+            node => Regex.IsMatch(node, "host-3 +Ready "));
+
+        await _hosts.OkAsync(3, shutDown);
+        Assert.Contains("Removed the host host-3", await _hosts.OkAsync(1, remove));
+        await _hosts.OkAsync(3, $"systemctl start {Agent}");
+        await Eventually.BecomesAsync(
+            () => _hosts.OkAsync(3, "cat /var/log/*.log 2>&- || true"), log => log.Contains("so no pod starts"));
+        Assert.DoesNotContain("host-3", await _hosts.OkAsync(1, $"{Admin}controlplane get nodes"));
     }
 
     private Task<string> IngressNodesAsync() =>

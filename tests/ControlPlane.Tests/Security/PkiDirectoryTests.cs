@@ -36,6 +36,13 @@ public sealed class PkiDirectoryTests : IDisposable
     }
 
     [Fact]
+    public void A_client_certificate_from_a_clock_in_local_time_is_valid_once_that_is_corrected()
+    {
+        using var certificate = Open().Keys.Active.Authority.IssueClient("u", "g", Now.AddHours(14)).ToCertificate();
+        Assert.True(LeafPolicy.IsValidAt(certificate, Now));
+    }
+
+    [Fact]
     public void A_certificate_from_the_future_is_replaced_in_the_files_and_the_log_says_why()
     {
         var before = Open();

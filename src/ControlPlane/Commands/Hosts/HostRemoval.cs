@@ -175,8 +175,10 @@ internal sealed class HostRemoval(string name, Cluster cluster, Terminal termina
 
     private async Task RevokeAsync()
     {
-        var request = new KeysRequest(User: new NodeScope(name).UserName);
-        var result = await new KeysApi(cluster, terminal, stop).CallAsync<RevocationResult>("revoke", request);
+        var keys = new KeysApi(cluster, terminal, stop);
+        var user = new NodeScope(name).UserName;
+        await keys.CallAsync<RevocationResult>("revoke", new KeysRequest(User: RemovedHost.MarkOf(user)));
+        var result = await keys.CallAsync<RevocationResult>("revoke", new KeysRequest(User: user));
         terminal.Out.WriteLine("Revoked its node's certificates");
         foreach (var server in result.PendingServers)
         {
