@@ -72,7 +72,10 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         var recorded = request.OldObject.TextOrNull("metadata", "annotations", DatabaseAnnotations.MayRestart);
         if (!isNewRotation) return recorded;
         string[] resources = ["deployments", "statefulsets", "daemonsets"];
-        return string.Join(' ', resources.Where(MayPatch).Prepend(token));
+        var grant = string.Join(' ', resources.Where(MayPatch).Prepend(token));
+        var mayRelease = DelegatedRights.Release.SelectMany(right => right.RequestsIn(request.Namespace))
+            .All(access => authorizer.Allows(request.Caller, access));
+        return mayRelease ? $"{grant} {DatabaseAnnotations.MayRelease}" : grant;
 
         bool MayPatch(string resource) => authorizer.Allows(
             request.Caller, new AccessRequest("patch", "apps", resource, null, request.Namespace, null, ""));

@@ -35,6 +35,16 @@ public static class DelegatedRights
         new(OwnGroup, "volumebackups", null, ["create"]),
     ];
 
+    /// <summary>Beyond <see cref="Database"/>, for the release of an app after a rotation. Optional.</summary>
+    internal static IReadOnlyList<DelegatedRight> Release { get; } =
+    [
+        new("apps", "deployments", null, Writing),
+        new("apps", "replicasets", null, ["delete"]),
+        new("batch", "cronjobs", null, Writing),
+        new("networking.k8s.io", "ingresses", null, Writing),
+        new("coordination.k8s.io", "leases", null, Writing),
+    ];
+
     /// <summary>Returns all that a write of a kind can require, whichever fields it sets.</summary>
     /// <param name="resource">Such as <c>databaseservers.controlplane.dev</c>.</param>
     public static IReadOnlyList<DelegatedRight> Of(string resource) => resource switch

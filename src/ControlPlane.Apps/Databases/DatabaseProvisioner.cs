@@ -114,7 +114,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         return request with { Config = config };
     }
 
-    /// <summary>Whether a rotation was interrupted before it released the app.</summary>
+    /// <summary>Whether the config has the password from before a rotation.</summary>
     public static async Task<bool> HasOldPasswordAsync(
         AppStore store, AppDatabase database, JsonObject config, CancellationToken stop)
     {
@@ -144,17 +144,26 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         foreach (var database in AppDatabase.AllOf(request.Version))
         {
             if (!await HasOldPasswordAsync(Store, database, config, stop)) continue;
-            await SetUrlsAsync(database.Variable, database.Objects, config, stop);
+            var objects = database.IsExternal
+                ? WithSchemeOf(await DatabaseDriver.FindAsync(Store, database.Name, stop), database.Objects)
+                : database.On(await FindClaimAsync(database, stop));
+            await SetUrlsAsync(database.Variable, objects, config, stop);
         }
 
         return config;
     }
 
+    private async Task<JsonObject?> FindClaimAsync(AppDatabase database, CancellationToken stop) =>
+        (await Store.FindOwnAsync(Store.KeyOf(PersistentVolumeClaim.Resource, database.Claim), stop))?.ToDocument();
+
+    private static DatabaseObjects WithSchemeOf(DatabaseServer? server, DatabaseObjects objects) =>
+        objects with { Spec = objects.Spec with { Scheme = objects.Spec.Scheme ?? server?.Spec.Scheme } };
+
     /// <returns>The database with the defaults of its claim.</returns>
     private async Task<DatabaseObjects> StartAsync(AppDatabase declared, CancellationToken stop)
     {
-        var claim = await Store.FindOwnAsync(Store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim), stop);
-        var database = declared.On(claim?.ToDocument());
+        var claim = await FindClaimAsync(declared, stop);
+        var database = declared.On(claim);
         var engine = database.Engine.Name;
         if (database is { PredatesRoles: true, Spec.Superuser: false })
         {
@@ -162,7 +171,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
                 + "0.4; run `controlplane app db export` and `destroy`, deploy, and run `import`");
         }
 
-        if (claim is not null && database.SizeProblemOf(claim.ToDocument()) is { } problem)
+        if (claim is not null && database.SizeProblemOf(claim) is { } problem)
         {
             context.Error.WriteLine($"warning: databases.{engine}.{problem}");
         }
@@ -213,8 +222,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
             throw new UserException($"databaseserver/{database.Name} has not started: {server.Status.Message}");
         }
 
-        var objects = database.Objects;
-        return objects with { Spec = objects.Spec with { Scheme = objects.Spec.Scheme ?? server.Spec.Scheme } };
+        return WithSchemeOf(server, database.Objects);
     }
 
     private async Task SetUrlsAsync(string main, DatabaseObjects database, JsonObject config, CancellationToken stop)
@@ -279,9 +287,9 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
     // False after a destroy, and after an interrupted change, which the deploy must finish.
     private async Task<bool> IsAppliedAsync(AppDatabase declared, CancellationToken stop)
     {
-        var claim = await Store.FindOwnAsync(Store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim), stop);
-        if (claim?.ToDocument().At("metadata", "labels", AppLabels.DatabaseVersion) is null) return false;
-        var database = declared.On(claim.ToDocument());
+        var claim = await FindClaimAsync(declared, stop);
+        if (!DatabaseWorld.IsLabeledWithVersion(claim)) return false;
+        var database = declared.On(claim);
         var isReplicated = database.IsReplicated;
         foreach (var name in isReplicated ? DatabaseMembers.All.Select(database.Members.SetOf) : [database.Name])
         {

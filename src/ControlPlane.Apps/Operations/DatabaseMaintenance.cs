@@ -5,8 +5,8 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Sessions;
-using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
@@ -60,17 +60,17 @@ internal sealed class DatabaseMaintenance(DatabaseSession database, Cancellation
     public async Task RotateAsync()
     {
         var objects = await database.ObjectsAsync(stop);
-        App.Terminal.Error.WriteLine("Apps cannot connect until this command has released them. If it is interrupted, "
-            + "run it again.");
+        App.Terminal.Error.WriteLine("Apps cannot connect until they are released. If this command is interrupted, "
+            + "`controlplane app status` warns until then.");
         await database.RequestAsync(objects, new() { Action = DatabaseAction.Rotate }, stop);
         App.Terminal.Out.WriteLine($"Replaced the passwords of {Engine}");
         var failures = new List<string>();
-        var apps = objects.Spec.Clients.Select(one => one.App).OfType<string>();
-        foreach (var name in apps.Prepend(Store.Name).Distinct())
+        var context = await App.ContextAsync(stop);
+        foreach (var name in RotationRelease.AppsOf(objects.Name, objects.Spec))
         {
             try
             {
-                await ReleaseAsync(name, objects, $"Rotate the password of {Engine}", settings => settings);
+                await RotationRelease.RunAsync(context with { Store = Store with { Name = name } }, objects.Name, stop);
             }
             catch (UserException failure)
             {
@@ -80,7 +80,8 @@ internal sealed class DatabaseMaintenance(DatabaseSession database, Cancellation
 
         if (failures.Count > 0) throw new UserException("these apps have the old password; deploy them", failures);
         if (objects.Spec.Clients.All(one => one.App is not null)) return;
-        App.Terminal.Out.WriteLine($"Restart any other pods that read secret/{objects.UrlSecretName}");
+        App.Terminal.Out.WriteLine($"Restart any other pods that read secret/{objects.UrlSecretName}, if "
+            + "`controlplane get databaseservers` names them");
     }
 
     /// <summary>Restarts the database on the image to which its tag leads now.</summary>
@@ -167,24 +168,21 @@ internal sealed class DatabaseMaintenance(DatabaseSession database, Cancellation
                 + database.UndoCommandOf("upgrade"));
         }
 
-        // A change of config applies the current release's settings.
-        await ReleaseAsync(Store.Name, target, $"Use {Engine} {version}",
-            settings => settings.Server is null ? settings.WithVersion(version, image) : settings);
+        await ReleaseAsync(target);
     }
 
-    /// <summary>Does nothing unless the app's current release uses the database.</summary>
-    private async Task ReleaseAsync(
-        string name, DatabaseObjects objects, string description, Func<DatabaseSettings, DatabaseSettings> change)
+    // A change of config applies the current release's settings, so those must have the version.
+    private async Task ReleaseAsync(DatabaseObjects target)
     {
-        var app = App with { Store = Store with { Name = name } };
-        var release = (await app.Store.ReleasesAsync(stop)).LastOrDefault();
-        if (AppDatabase.Find(release?.Version, database.Engine)?.Name != objects.Name) return;
-        await (await app.ReleaserAsync(stop)).ReleaseAsync(async () =>
+        var release = (await Store.ReleasesAsync(stop)).LastOrDefault();
+        if (AppDatabase.Find(release?.Version, database.Engine)?.Name != target.Name) return;
+        await (await App.ReleaserAsync(stop)).ReleaseAsync(async () =>
         {
-            var version = await app.Store.RunningAsync(stop);
-            var all = version.Settings.Databases.Select(one => one.Engine == database.Engine ? change(one) : one);
+            var version = await Store.RunningAsync(stop);
+            var all = version.Settings.Databases.Select(one => one.Engine == database.Engine && one.Server is null
+                ? one.WithVersion(target.Version, target.Spec.Image) : one);
             version = version with { Settings = version.Settings.WithDatabases(all) };
-            return new(version, await app.Store.ConfigAsync(null, stop), description);
+            return new(version, await Store.ConfigAsync(null, stop), $"Use {Engine} {target.Version}");
         }, stop);
     }
 

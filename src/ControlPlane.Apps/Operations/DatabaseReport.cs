@@ -37,6 +37,7 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
         ["connections"] = row.Number("connections") is { } count ? $"{count}" : "<unknown>",
         ["last backup"] = row.TextOrNull("lastBackup"),
         ["archived until"] = row.TextOrNull("archivedUntil"),
+        ["version"] = row.TextOrNull("version"),
     };
 
     public async Task<JsonArray> ReadAsync()
@@ -125,6 +126,7 @@ internal sealed class DatabaseReport(AppSession app, CancellationToken stop)
             {
                 AddStandbys(row, count, warnings);
             }
+            else if (line.Split('=') is ["version", var version]) row["version"] = version;
             else warnings.Add(line);
         }
 

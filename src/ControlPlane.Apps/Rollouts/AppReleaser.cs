@@ -32,9 +32,13 @@ internal sealed class AppReleaser(ReleaseContext context)
         ReleaseAsync(() => PrepareRollbackAsync(number, keepsConfig, stop), stop);
 
     /// <param name="prepare">Called with the lock held, so that it sees the result of a concurrent release.</param>
-    public async Task<AppRelease> ReleaseAsync(Func<Task<ReleaseRequest>> prepare, CancellationToken stop)
+    public async Task<AppRelease> ReleaseAsync(Func<Task<ReleaseRequest>> prepare, CancellationToken stop) =>
+        await ReleaseAsync(await LockAsync(stop), prepare, stop);
+
+    /// <param name="held">From <see cref="LockAsync"/>. This method unlocks it.</param>
+    public async Task<AppRelease> ReleaseAsync(
+        ReleaseLock held, Func<Task<ReleaseRequest>> prepare, CancellationToken stop)
     {
-        var held = await LockAsync(stop);
         AppRollout? rollout = null;
         FailedDeploys? failures = null;
         AppRelease release;

@@ -25,6 +25,10 @@ internal static class DatabaseMemberScripts
 
     public static string Passwords => Join("passwords");
 
+    public static string CanReload => Join("can-reload");
+
+    public static string Reload => Join("reload");
+
     public static string RestartPending => Join("patroni", "restart-pending");
 
     public static string UpgradeExport => Locked("data", "private", "upgrade-export");

@@ -32,6 +32,18 @@ internal static class PostgresParameters
     public static string DeclaredIn(JsonObject container) =>
         container.Items("env").FirstOrDefault(one => one.Text("name") == Variable).Text("value");
 
+    /// <summary>Returns the lines of <see cref="DeclaredIn"/> as the container sees them.</summary>
+    public static string LinesIn(JsonObject container) => DeclaredIn(container).Replace("$$", "$");
+
+    /// <summary>Returns the names that were added, changed or removed.</summary>
+    public static List<string> ChangedNames(JsonObject before, JsonObject after)
+    {
+        var lines = DeclaredIn(before).Split('\n').ToHashSet();
+        lines.SymmetricExceptWith(DeclaredIn(after).Split('\n'));
+        var names = lines.Where(line => line != "").Select(line => line.Split(" = ")[0]);
+        return [.. names.Distinct().Order(StringComparer.Ordinal)];
+    }
+
     /// <summary>Returns the lines that follow from <c>memory</c> and <c>extensions</c>.</summary>
     public static string Derived(DatabaseServerSpec spec)
     {

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Controllers.Runtime;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
 using static ControlPlane.Databases.Planning.CommonSteps;
@@ -29,6 +30,7 @@ internal static class DatabasePlanner
     public static DatabaseStep Next(DatabaseWorld world)
     {
         if (ClaimSteps.RequireData(world) is { } missing) return missing;
+        if (ReloadSteps.Finish(world) is { } reload) return reload;
         if (world.Operation.Stage == DatabaseStage.Shrinking) return MemberSteps.Shrink(world);
         if (!world.Operation.IsExclusive) return Converge(world);
         return world.Action switch
@@ -74,11 +76,21 @@ internal static class DatabasePlanner
         {
             if (world.Primary is null) return new Fail($"nothing was changed: {world.Engine} is down; repair it first");
             var members = world.IsFirstAMember ? DatabaseMembers.All : [];
-            return members.FirstStep(world.RequireReady) ?? world.Enter(DatabaseStage.Replacing, uid);
+            return members.FirstStep(world.RequireReady)
+                ?? IfSecretFits(world, world.Enter(DatabaseStage.Replacing, uid));
         }
 
         if (uid != world.Operation.Subject) return world.Enter(DatabaseStage.Converging);
         return Delete(Secret.Resource, world.Credentials) ?? new Wait("the deletion of the Secret");
+    }
+
+    // The Secret is immutable, so it is deleted first, which frees one unit of a quota.
+    private static Attempt IfSecretFits(DatabaseWorld world, DatabaseStep then)
+    {
+        var another = world.Declared.NewObject(Secret.Resource, $"{world.Declared.Name}.{world.Operation.Id}");
+        return new Attempt(All(new Write(Verb.DryRun, Secret.Resource, another), then), status =>
+            ExceededQuota.Parse(status) is { } quota && quota.Excess.Values.Any(excess => excess.Value > 1)
+                ? new Fail($"nothing was changed; first make room for a Secret: {quota.Message}") : then);
     }
 
     private static DatabaseStep? CreateSecret(DatabaseWorld world)

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
+using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
 using static ControlPlane.Databases.Planning.CommonSteps;
 
@@ -50,10 +51,11 @@ internal static class ReaderSteps
     {
         if (world.Credentials is null) return [];
         var host = $"@{world.Declared.Host}:";
+        var user = world.Declared.Engine == DatabaseEngine.Postgres ? "://app:" : "://default:";
         var password = DatabaseCredentials.PasswordOf(world.Credentials);
         var stale = world.Readers.All(Secret.Resource).Where(config => (config.Object("data") ?? [])
             .Select(entry => DatabaseCredentials.Decode(entry.Value.Text()))
-            .Any(value => value.Contains(host) && !value.Contains(password)));
+            .Any(value => value.Contains(user) && value.Contains(host) && !value.Contains(password)));
         var apps = stale.Select(config => AppOfConfig(world.Declared, config.Text("metadata", "name")));
         return [.. apps.OfType<string>().Distinct()];
     }

@@ -44,7 +44,8 @@ internal static class RolloutSteps
         var isAbsent = world.HasStandbySets && world.PodOf(member) is not { IsBound: true };
         if (world.Operation.HasRestarted != true && !isAbsent)
         {
-            return new Save(world.Operation with { HasRestarted = true });
+            var restart = new Save(world.Operation with { HasRestarted = true });
+            return ReloadSteps.Begin(world, member, wanted, restart) ?? restart;
         }
 
         var stored = world.SetOf(member)!;

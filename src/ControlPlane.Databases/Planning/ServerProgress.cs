@@ -32,7 +32,12 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
             return Status with { Operation = canceled };
         }
 
-        if (_server.Spec.Request is { } request && IsNew(request))
+        // A restart or a restore that a user follows is finished first, unless it is stuck.
+        var isStuck = world.Now - Status.Operation?.WaitingSince > TimeSpan.FromMinutes(1);
+
+        // No other operation restarts the workloads that have the replaced password.
+        var isRotating = !isStuck && Status.Operation?.Request.Action == DatabaseAction.Rotate;
+        if (!isRotating && _server.Spec.Request is { } request && IsNew(request))
         {
             // The version keeps the source from being read again for someone who was never authorized to read it.
             var startsAnew = ServerSteps.IsDestroyed(world) && _server.Spec.Source is null;
@@ -40,8 +45,6 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
             return Start(Pin(request)) with { RequestCount = (Status.RequestCount ?? 0) + 1, Version = version };
         }
 
-        // A restart or a restore that a user follows is finished first, unless it is stuck.
-        var isStuck = world.Now - Status.Operation?.WaitingSince > TimeSpan.FromMinutes(1);
         var isFree = Status.Operation?.Request.Token is null;
 
         // The spec of another version, as a GitOps tool restores it, could not get any further.

@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Apps.Locking;
+using ControlPlane.Apps.Rollouts;
 using ControlPlane.Client.Logging;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
@@ -70,8 +71,10 @@ internal sealed class ServerHost : IAsyncDisposable
         others.Add(_backups.UnlessHeld(
             context => new NotificationController(context, _access, surveys, () => api.Kinds)));
         others.AddRange(_backups.ControllersOf(identity, log));
-        others.Add(context => new DatabaseController(context, new DatabaseHooks(api).ExecAsync, () =>
-            new LeaderState(opened.Id, opened.Member?.VersionFloor ?? VersionLevel.Current, _backups.FailingArchives)));
+        int VersionFloor() => opened.Member?.VersionFloor ?? VersionLevel.Current;
+        others.Add(context => new DatabaseController(context, new DatabaseHooks(api).ExecAsync,
+            () => new LeaderState(opened.Id, VersionFloor(), _backups.FailingArchives)));
+        others.Add(_backups.UnlessHeld(context => new RotationController(context, VersionFloor)));
         var caches = new SharedCaches(api.Client, TimeProvider.System, log.For("controllers"));
         Task LeadAsync(long term, CancellationToken ended) => new ControllerRuntime(
             api.Client.InTerm(term),

@@ -27,12 +27,29 @@ public sealed partial class DatabaseTests
         foreach (var (field, cause) in mistakes) await RejectsAsync(field, cause);
         await RunAsync("kubectl delete quota team -n staging", isAdmin: true);
         await RejectsAsync("memory: 640Gi", "does not fit on machine-1");
+
+        const string Show = "show work_mem; show search_path";
+        const string Reloaded = """parameters: {work_mem: 8MB, search_path: '"$user", public, "$(a)"'}""";
+        await ApplyAsync(Reloaded);
+        Assert.Equal("8MB\n\"$user\", public, \"$(a)\"", await SqlAsync(Show, "-a orders"));
         Assert.DoesNotContain("failed", await RunAsync($"{WriterLog} | tail -n +{int.Parse(before) + 1}"));
 
-        Write("../orders.yaml", ServerOf(postgres, $"{Writers}, memory: 320Mi, parameters: {{work_mem: 16MB}}"));
-        await RunAsync($"controlplane apply -f ../orders.yaml; {WaitForOrders}");
+        // The container starts again with the variables from before the reload.
+        await RunAsync("kubectl exec orders-postgres-0 -- sh -c 'read p <$PGDATA/postmaster.pid; kill $p' || true");
+        await PrintsAsync("sleep 1; kubectl get pod orders-postgres-0", "1/1 +Running +1 ");
+        Assert.StartsWith("8MB", await SqlAsync(Show, "-a orders"));
+
+        await ApplyAsync("parameters: {max_connections: '30'}");
+        Assert.Equal("30\n4MB", await SqlAsync("show max_connections; show work_mem", "-a orders"));
+        await ApplyAsync("memory: 320Mi, parameters: {work_mem: 16MB}");
         Assert.Equal("16MB", await SqlAsync("show work_mem", "-a orders"));
         Assert.DoesNotContain("not checked", await RunAsync("kubectl get events"));
+
+        Task ApplyAsync(string fields)
+        {
+            Write("../orders.yaml", ServerOf(postgres, $"{Writers}, {fields}"));
+            return RunAsync("controlplane apply --wait -f ../orders.yaml");
+        }
 
         async Task RejectsAsync(string field, string cause)
         {
@@ -139,14 +156,14 @@ public sealed partial class DatabaseTests
     }
 
     // The writer logs "stored" or "failed" for each row.
-    private async Task StartWriterAsync(int version, string image)
+    private async Task StartWriterAsync(int version, string image, string fields = Writers)
     {
         var workload = Repository.Read("manifests/templates/databaseserver.yaml").Split("---\n")[1]
             .Replace("postgres:17", image).Replace("/17/", $"/{version}/")
             .Replace("echo stored", "while sleep 0.5; do psql \"$DATABASE_URL\" -qc 'insert into t values (1)' "
                 + "&& echo stored || echo failed; done");
         Write("../writer.yaml", workload);
-        Write("../orders.yaml", ServerOf(version, $"{Writers}, image: '{image}'"));
+        Write("../orders.yaml", ServerOf(version, $"{fields}, image: '{image}'"));
         await RunAsync($"kubectl apply -f ../orders.yaml -f ../writer.yaml; {WaitForOrders}");
         await WritesAgainAsync();
     }

@@ -75,7 +75,8 @@ public sealed partial class DatabaseTests
         Assert.Equal(Faithful, await SqlAsync(Access));
         await RunAsync("controlplane app db import postgres ../own.dump");
         Assert.Equal(Faithful, await SqlAsync($"drop table later; {Access}"));
-        Assert.Matches(@"postgres +ready +[\d.]+ ?Mi?B? +10Gi +0 +<none>", await RunAsync("controlplane app status"));
+        Assert.Matches(@"postgres +ready +[\d.]+ ?Mi?B? +10Gi +0 +<none> .* \d+\.\d+\b",
+            await RunAsync("controlplane app status"));
         Assert.Contains("ready to accept connections", await RunAsync("controlplane app logs postgres"));
         await CheckIndexesAsync();
         await NoSuperuserRunsTheAppsCodeAsync();

@@ -126,21 +126,7 @@ public sealed partial class DatabaseTests
         Assert.SkipWhen(old is null, "run .ci/long databases");
         PatroniImage.AddTo(_pool.Registry);
         var (postgres, _) = await StartAsync(machineCount: 1);
-
-        // This role lacks the kind, so the client runs the planner, as below version level 7.
-        Write("../role.yaml", """
-            apiVersion: rbac.authorization.k8s.io/v1
-            kind: Role
-            metadata: {name: deploy}
-            rules:
-            - {verbs: ['*'], resources: ['*'], apiGroups: ['', apps, batch, networking.k8s.io, coordination.k8s.io]}
-            - {verbs: ['*'], resources: [imagetags, volumebackups], apiGroups: [controlplane.dev]}
-            """);
-        await RunAsync("""
-            controlplane user add rita --role view -n staging -o ../rita.kubeconfig
-            kubectl create -n staging -f ../role.yaml
-            kubectl create -n staging rolebinding deploy --role deploy --user rita
-            """, isAdmin: true);
+        await AddRitaAsync();
         WriteApp($"postgres: {{version: {postgres}, extra: [cache], extensions: [pg_stat_statements, citext, tasks]}}");
         await RunAsync(
             "export KUBECONFIG=../rita.kubeconfig; controlplane deploy; controlplane app db restart postgres");
@@ -189,6 +175,24 @@ public sealed partial class DatabaseTests
         await NoDestroyOfAnAppDeletesASharedDatabaseAsync(old, postgres);
     }
 
+    // Her role lacks the kind, so the client runs the planner, as below version level 7.
+    private async Task AddRitaAsync()
+    {
+        Write("../role.yaml", """
+            apiVersion: rbac.authorization.k8s.io/v1
+            kind: Role
+            metadata: {name: deploy}
+            rules:
+            - {verbs: ['*'], resources: ['*'], apiGroups: ['', apps, batch, networking.k8s.io, coordination.k8s.io]}
+            - {verbs: ['*'], resources: [imagetags, volumebackups], apiGroups: [controlplane.dev]}
+            """);
+        await RunAsync("""
+            controlplane user add rita --role view -n staging -o ../rita.kubeconfig
+            kubectl create -n staging -f ../role.yaml
+            kubectl create -n staging rolebinding deploy --role deploy --user rita
+            """, isAdmin: true);
+    }
+
     private async Task RotateWithKubectlAsync()
     {
         const string Warning = "has a password that was replaced";
@@ -197,8 +201,8 @@ public sealed partial class DatabaseTests
             kubectl patch {{{Shop}}} --type merge -p "spec: {request: {token: $token, action: Rotate}}"
             kubectl wait --for jsonpath={.status.lastOperation.request.token}=$token {{{Shop}}} {{{TestTimeout.Flag}}}
             """);
-        Assert.Contains(Warning, await RunAsync("controlplane app status"));
-        Assert.DoesNotContain(Warning, await RunAsync("controlplane deploy; controlplane app status"));
+        await PrintsAsync("sleep 1; kubectl get events", "Rotate has released v\\d+ of the app shop");
+        Assert.DoesNotContain(Warning, await RunAsync("controlplane app status"));
     }
 
     private async Task NoDestroyOfAnAppDeletesASharedDatabaseAsync(string oldClient, int postgres)

@@ -105,6 +105,9 @@ public sealed partial class DatabaseTests
                   /usr/lib/postgresql/17/bin/psql -h $host -p $port -Atc 'table t' $database $username
         """;
 
+    private static string HostPsql =>
+        Directory.GetFiles("/usr/lib/postgresql", "psql", SearchOption.AllDirectories).Max()!;
+
     // Returns all numbers, once the site has stored this one through a machine's ingress.
     private Task<string> PutAsync(int number, int machine) => PrintsAsync(
         $"curl -fsS -m 10 --noproxy '*' -X PUT -H 'Host: orders.test' http://{_pool.AddressOf(machine)}/{number}",
@@ -126,10 +129,9 @@ public sealed partial class DatabaseTests
     // Returns a command with which the app prints the rows.
     private async Task<string> DeployReaderAsync()
     {
-        var psql = Directory.GetFiles("/usr/lib/postgresql", "psql", SearchOption.AllDirectories).Max()!;
-        BusyBoxImage.Build(psql).Save(_pool.Scratch["base.tar"], "base");
+        BusyBoxImage.Build(HostPsql).Save(_pool.Scratch["base.tar"], "base");
         await DeployAsync("postgres: {server: orders-postgres}");
-        return $"controlplane app run '{psql} \"$DATABASE_URL\" -Atc \"table t\"'";
+        return $"controlplane app run '{HostPsql} \"$DATABASE_URL\" -Atc \"table t\"'";
     }
 
     // Dana is in both teams, so her dry run shows that only the permission is missing.

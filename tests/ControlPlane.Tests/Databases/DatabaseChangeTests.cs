@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
@@ -9,6 +10,7 @@ using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Applying;
+using ControlPlane.Apps.Rollouts;
 using ControlPlane.Client;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Tests.ApiServer.Writes;
@@ -72,6 +74,46 @@ public sealed class DatabaseChangeTests
         await rig.ChangeAsync("image: other");
         Assert.Equal("other", ContainerOf(rig).Text("image"));
         Assert.Contains("the change is not checked", rig.Events[^1].Message);
+    }
+
+    [Theory]
+    [InlineData("replicas: 1", "work_mem", false, 0)]
+    [InlineData(Three, "work_mem", false, 0)]
+    [InlineData("replicas: 1", "work_mem", true, 1)]
+    [InlineData(Three, "shared_buffers", false, 3)]
+    [InlineData("replicas: 1", "session_preload_libraries", false, 1)]
+    [InlineData("memory: 1Gi", "work_mem", false, 0)]
+    public async Task A_parameter_restarts_only_a_server_that_cannot_reload_it(
+        string fields, string name, bool failsReloads, int restartCount)
+    {
+        var rig = await DatabaseRig.StartAsync(fields);
+        rig.Postgres.FailsReloads = failsReloads;
+        var starts = rig.Postgres.StartCount;
+        await rig.ChangeAsync($"{fields}, parameters: {{{name}: a$b}}");
+        Assert.Equal($"{name} = 'a$b'", Assert.Single(rig.Postgres.Parameters));
+        Assert.Equal(starts + restartCount, rig.Postgres.StartCount);
+        Assert.Equal(DatabasePhase.Ready, rig.Status.Phase);
+
+        await rig.ChangeAsync($"{fields}, parameters: null");
+        Assert.Equal("", Assert.Single(rig.Postgres.Parameters));
+        Assert.Equal(starts + 2 * restartCount, rig.Postgres.StartCount);
+    }
+
+    [Fact]
+    public async Task A_template_that_is_edited_during_a_reload_gets_a_new_pod()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        var starts = rig.Postgres.StartCount;
+        rig.BeforeStep = () =>
+        {
+            var set = rig.Postgres.Find(StatefulSet.Resource, Name);
+            if (set.Text("spec", "updateStrategy", "type") != "OnDelete") return;
+            rig.Api.Patch(new(StatefulSet.Resource, "ns", Name),
+                TestPipeline.Parse("spec: {template: {metadata: {annotations: {edited: a}}}}"));
+        };
+        await rig.ChangeAsync("parameters: {work_mem: 8MB}");
+        Assert.Equal(starts + 1, rig.Postgres.StartCount);
+        Assert.Equal(DatabasePhase.Ready, rig.Status.Phase);
     }
 
     [Fact]
@@ -263,13 +305,14 @@ public sealed class DatabaseChangeTests
             "metadata: {name: r}, roleRef: {kind: Role, name: r}, subjects: [{kind: User, name: joe}]"));
 
         var token = rig.Status.RequestToken;
-        var forgery = $"metadata: {{annotations: {{{DatabaseAnnotations.MayRestart}: {token} deployments}}}}";
+        var forgery = $"metadata: {{annotations: {{{DatabaseAnnotations.MayRestart}: {token} deployments releases}}}}";
         await PatchAsync($"{forgery}, spec: {{request: {{action: Rotate, token: {token}}}}}");
         await PatchAsync(forgery);
         await rig.SettleAsync();
 
         Assert.Equal(isRestarted ? 2 : 1, GenerationOf(web));
         Assert.Equal(1, GenerationOf(other));
+        Assert.False(RotationController.MayRelease(rig.Server!, rig.Time.GetUtcNow()));
         Assert.Equal("restart what has the replaced password: pod/bare", rig.Status.Message);
 
         Task PatchAsync(string patch) => rig.Api.For(new("joe", []))
@@ -277,6 +320,49 @@ public sealed class DatabaseChangeTests
 
         long? GenerationOf(ResourceObject item) =>
             rig.Api.Find(item.Key)!.ToDocument().Number("metadata", "generation");
+    }
+
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(1, false)]
+    public async Task A_rotation_keeps_the_Secret_if_a_quota_would_reject_its_successor(int limit, bool isRotated)
+    {
+        var rig = await DatabaseRig.StartAsync();
+        var others = rig.Api.Reject;
+        rig.Api.Reject = (verb, key) => key.Resource == Secret.Resource && key.Name.StartsWith($"{Name}.")
+            ? ApiErrors.Forbidden(key.Resource, key.Name,
+                $"exceeded quota: q, requested: secrets=1, used: secrets=2, limited: secrets={limit}")
+            : others(verb, key);
+        await rig.RequestAsync("replicas: 1", "Rotate");
+        Assert.Equal(isRotated, DatabaseCredentials.IsRotated(rig.Postgres.Find(Secret.Resource, Name)));
+        Assert.Equal(isRotated, rig.Status.LastOperation!.Failure is null);
+    }
+
+    [Fact]
+    public async Task Apps_are_released_only_in_the_hour_after_a_rotation()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        rig.BeforeStep = () => Assert.Equal(rig.Status.LastOperation is not null, MayRelease());
+        await rig.RequestAsync("replicas: 1", "Rotate");
+        Assert.True(MayRelease());
+        rig.Time.Advance(TimeSpan.FromHours(1));
+        Assert.False(MayRelease());
+
+        bool MayRelease() => RotationController.MayRelease(rig.Server!, rig.Time.GetUtcNow());
+    }
+
+    [Fact]
+    public async Task A_later_request_waits_until_a_rotation_has_restarted_its_readers()
+    {
+        var rig = await DatabaseRig.StartAsync();
+        var web = CreateDeployment(rig, "web", ReaderPod);
+        rig.BeforeStep = () =>
+        {
+            if (rig.Status.Operation?.Subject is not null) rig.Apply("request: {action: Apply, token: later}");
+        };
+        await rig.RequestAsync("replicas: 1", "Rotate");
+        Assert.Equal("later", rig.Status.LastOperation!.Request.Token);
+        Assert.Equal(2, rig.Api.Find(web.Key)!.ToDocument().Number("metadata", "generation"));
     }
 
     [Fact]

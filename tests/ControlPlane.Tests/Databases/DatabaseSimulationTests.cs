@@ -25,6 +25,7 @@ public sealed class DatabaseSimulationTests
     {
         ["create three"] = new(null, Three),
         ["resize one"] = new(One, "memory: 1Gi, size: 20Gi"),
+        ["reload three"] = new(Three, $"{Three}, parameters: {{work_mem: 8MB}}"),
         ["add replicas"] = new(One, Three),
         ["remove replicas"] = new(Three, One),
         ["restart three"] = new(Three, Three, "action: Restart"),
@@ -71,9 +72,9 @@ public sealed class DatabaseSimulationTests
 
         Assert.Null(rig.Status.LastOperation?.Failure ?? rig.Status.Message);
         Assert.Equal(change.Request is not null, rig.Status.LastOperation is not null);
-        Assert.Equal(change.After == Three ? 3 : 1, rig.Status.ReadyMembers);
+        Assert.Equal(change.After.StartsWith(Three) ? 3 : 1, rig.Status.ReadyMembers);
         Assert.Equal(change.Restores ? 1 : 0, rig.Postgres.RestoreCount - restores);
-        Assert.InRange(rig.Postgres.StartCount - starts, name == "discard" ? 0 : 1, 3);
+        Assert.InRange(rig.Postgres.StartCount - starts, name is "discard" or "reload three" ? 0 : 1, 3);
         rig.AssertWritable();
     }
 
@@ -218,6 +219,8 @@ public sealed class DatabaseSimulationTests
         var secret = rig.Postgres.Find(Secret.Resource, SimulatedPostgres.Name)!;
         Assert.All(rig.Postgres.All(StatefulSet.Resource),
             set => Assert.True(DatabaseCredentials.IsUsedBy(set, secret)));
+        var declared = rig.Postgres.All(StatefulSet.Resource).Select(MemberTemplate.ContainerOf);
+        Assert.Equal(declared.Select(PostgresParameters.LinesIn).Distinct().Order(), rig.Postgres.Parameters.Order());
         return hasHappened;
     }
 

@@ -37,6 +37,7 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
     private readonly Dictionary<string, Disk> _disks = [];
     private readonly Dictionary<string, Instance> _instances = [];
     private readonly Dictionary<long, JsonObject> _documents = [];
+    private readonly Dictionary<string, string> _parameters = [];
     private HashSet<int> _expected = [];
     private string? _primary;
     private bool _isForgotten;
@@ -52,6 +53,11 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
     public int FailoversLeft { get; set; }
 
     public bool FailsRestores { get; set; }
+
+    public bool FailsReloads { get; set; }
+
+    /// <summary>The different parameters with which the servers run.</summary>
+    public IEnumerable<string> Parameters => _instances.Keys.Select(pod => _parameters[pod]).Distinct();
 
     /// <summary>Whether a server may start on the data of another major version, which lacks the later rows.</summary>
     public bool ReturnsToEarlierData { get; set; }
@@ -143,6 +149,9 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
         var isPrimary = pod.Metadata.Name == _primary;
         var succeeds = _instances.ContainsKey(pod.Metadata.Name);
         if (command[2].Contains("GET /primary")) succeeds = isPrimary;
+        if (command[2].Contains("from pg_settings") && command[^1].Contains("shared_buffers")) succeeds = false;
+        if (command[2].Contains("kill -HUP")) succeeds &= !FailsReloads;
+        if (command[2].Contains("kill -HUP") && succeeds) _parameters[pod.Metadata.Name] = command[^1];
         if (command[2].Contains("pg_switch_wal") && isPrimary) FlushCount++;
         if (command[2].TrimEnd().EndsWith("-c 'select 1'") && IsClosed) succeeds = false;
         if (command[2].Contains("POST /switchover") && isPrimary)
@@ -213,6 +222,7 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
             if (Find(Pod.Resource, name) is { } running)
             {
                 var isCurrent = isWanted && running.Text("metadata", "labels", "controller-revision-hash") == revision;
+                if (isWanted && set.Text("spec", "updateStrategy", "type") == "OnDelete") continue;
                 if (!isCurrent && !running.IsTerminating()) api.Delete(KeyOf(Pod.Resource, running));
                 continue;
             }
@@ -223,6 +233,7 @@ internal sealed class SimulatedPostgres(TestApi api, Random random)
             pod["metadata"]!["labels"]!["controller-revision-hash"] = revision;
             pod.Annotate("claim", DatabaseTemplate.ClaimOf(set));
             pod.Annotate("history", MemberTemplate.HistoryOf(set));
+            _parameters[name] = PostgresParameters.LinesIn(MemberTemplate.ContainerOf(set));
             var image = MemberTemplate.ContainerOf(set).Text("image");
             pod["spec"] = Parse($$"""{'containers': [{'name': 'postgres', 'image': '{{image}}'}]}""");
             pod.Items("spec", "containers").Single().Restore("resources", MemberTemplate.ContainerOf(set));

@@ -77,7 +77,7 @@ internal sealed record DatabaseServerSpec
     /// <summary>For PostgreSQL: further databases in the server. The entry cache creates app_cache.</summary>
     public ImmutableArray<string> Extra { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary>For PostgreSQL: its settings by name. A change restarts the server.</summary>
+    /// <summary>For PostgreSQL: its settings by name. A change can restart the server.</summary>
     public ImmutableDictionary<string, string>? Parameters { get; init; }
 
     /// <summary>The image plus Patroni, as built by a deploy. Read when replicas or image change.</summary>

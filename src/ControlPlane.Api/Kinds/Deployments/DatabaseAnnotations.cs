@@ -30,6 +30,9 @@ internal static class DatabaseAnnotations
     /// </summary>
     public const string MayRestart = "controlplane.dev/database-may-restart";
 
+    /// <summary>The last word of <see cref="MayRestart"/> if the requester may also release apps.</summary>
+    public const string MayRelease = "releases";
+
     /// <summary>
     /// On an app's lock: <c>true</c> if its holder leaves the databases to the controller, which otherwise pauses. The
     /// lock of an earlier client lacks it.

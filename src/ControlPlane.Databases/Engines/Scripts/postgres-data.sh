@@ -104,7 +104,8 @@ tidy() {
 }
 
 if [ -e pgdata ]; then chmod 700 pgdata; fi
-printf '%s\n' "$DERIVED_PARAMETERS" "$PARAMETERS" >/tmp/parameters.conf
+# A container that restarts after a reload has the variables from before it.
+[ -e /tmp/parameters.reloaded ] || printf '%s\n' "$DERIVED_PARAMETERS" "$PARAMETERS" >/tmp/parameters.conf
 # An exit has the change reverted. Patroni would keep restarting the server, and ALTER SYSTEM can hide a bad value.
 if [ -n "$PARAMETERS" ]; then postgres -C port -D /tmp -c config_file=/tmp/parameters.conf >/dev/null; fi
 include_parameters

@@ -1,11 +1,13 @@
 #!/bin/sh -e
 # Prints the KiB in use, the number of connections, and then any warnings, each on a line. Among the
-# warnings, "archived-until=" has the Unix time at which the archive ends, and "standbys=" how many stream.
+# warnings, "archived-until=" has the Unix time at which the archive ends, "standbys=" how many stream, and
+# "version=" the server's.
 export PGCONNECT_TIMEOUT=5
 exec 2>/dev/null
 used_kib .
 sql -c "select count(*) - 1 from pg_stat_activity where backend_type = 'client backend'
   and application_name not like 'Patroni%'"
+sql -c "select 'version=' || split_part(current_setting('server_version'), ' ', 1)"
 if [ -n "$HISTORY_ID" ]; then
   sql -c "select 'standbys=' || count(*) from pg_stat_replication
     where state = 'streaming' and starts_with(application_name, '$SCOPE-')"
