@@ -1,7 +1,9 @@
 using ControlPlane.Api.Resources;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.Preemption;
 using ControlPlane.Scheduling.State;
 using ControlPlane.Scheduling.Status;
+using ControlPlane.Scheduling.Usage;
 
 namespace ControlPlane.Scheduling;
 
@@ -22,7 +24,8 @@ internal sealed class SchedulingPass(ClusterState state)
     private static readonly TimeSpan LargeBacklogInterval = TimeSpan.FromSeconds(10);
 
     private readonly VictimSelector _selector = new();
-    private readonly CapacityReservation _reservation = new();
+    private readonly CapacityReservation _reservation = new(state);
+    private readonly UsageMeter _usage = new(state);
     private TimeSpan _searchedAt;
 
     // The versions before the last search, if that was complete and changed nothing.
@@ -37,7 +40,7 @@ internal sealed class SchedulingPass(ClusterState state)
     {
         state.Uptime = uptime;
         state.Revocable.Now = now;
-        state.Usage.Sample(uptime, now);
+        _usage.Sample(uptime, now);
         foreach (var change in changes)
         {
             try
@@ -61,8 +64,8 @@ internal sealed class SchedulingPass(ClusterState state)
     {
         state.StoredUsage.Restore();
         state.GangFailures.Restore();
-        state.RestoreNominations();
-        _reservation.Restore(state);
+        new StoredNominations(state).Restore();
+        _reservation.Restore();
     }
 
     /// <summary>Runs the phases in order, and ends after the first one that gives pods their nodes.</summary>
@@ -73,13 +76,13 @@ internal sealed class SchedulingPass(ClusterState state)
         var decisions = new Decisions { Stopped = state.GangFailures.DequeueStopped() };
 
         // 2. Start what holds capacity, if that has become free.
-        List<ScheduledPod> started = [.. state.PromoteNominated(), .. state.PromoteReserved()];
+        var started = HoldStarter.StartPods(state);
         if (started.Count > 0) return decisions with { Placed = started, HasMore = true };
-        state.Nominations.Promote();
+        HoldStarter.OfferTasks(state);
 
         // 3. Place pending pods, and make offers. Busy frameworks must not postpone the later phases.
         var offerCount = state.Offers.Unpublished.Count;
-        if (state.Place(PlacementsMax) is { } placed)
+        if (Place() is { } placed)
         {
             decisions = decisions with { Placed = placed, HasMore = true };
             if (placed.Count > 0 || state.Offers.Unpublished.Count == offerCount) return decisions;
@@ -97,7 +100,7 @@ internal sealed class SchedulingPass(ClusterState state)
         preemptions.AddRange(_selector.ChooseRevocable(state));
 
         // 6. If nothing can preempt, start, move or end the reservation.
-        var hasMore = preemptions.Count + tasks.Count > 0 || _reservation.Update(state) || _selector.HasMore;
+        var hasMore = preemptions.Count + tasks.Count > 0 || _reservation.Update() || _selector.HasMore;
         _settledAt = hasMore ? null : versions;
         _searchedAt = state.Uptime;
         return decisions with
@@ -109,9 +112,16 @@ internal sealed class SchedulingPass(ClusterState state)
         };
     }
 
+    // Returns null if no pod or framework could be tried.
+    private List<ScheduledPod>? Place() =>
+        _reservation.Guests.PlaceSuccessor(PlacementsMax)
+        ?? _reservation.Guests.PlaceReplacements(PlacementsMax)
+        ?? state.Place(PlacementsMax)
+        ?? _reservation.Guests.Backfill(PlacementsMax);
+
     private bool IsSearchDue()
     {
-        if (!state.Waiting.Any() && !state.Demanding.Any() && state.Reserving.Count == 0) return false;
+        if (!state.Pending.Any() && !state.Demanding.Any()) return false;
         if (state.WaitingCount <= ReportLine.SmallBacklogMax) return true;
         var isSettled = (state.Version, state.SearchVersion).Equals(_settledAt);
         return !isSettled || state.Uptime - _searchedAt >= LargeBacklogInterval;

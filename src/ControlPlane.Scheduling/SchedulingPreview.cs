@@ -45,7 +45,7 @@ internal sealed class SchedulingPreview(ClusterState state, DateTimeOffset now)
 
     /// <summary>Returns why a pod is pending, or null if it has a node or is about to get one.</summary>
     public PendingReason? ReasonOf(ScheduledPod pod) =>
-        pod.NodeName is null || pod.IsReserving ? PendingReason.Of(state, pod, _explanations, _obstacles) : null;
+        pod.IsPending ? PendingReason.Of(state, pod, _explanations, _obstacles) : null;
 
     private List<ClusterChange> RestartsOf(List<ScheduledPod> stopped) =>
         ReplacementOf is null ? [] : stopped.ConvertAll(pod => new ClusterChange(pod.Pod, ReplacementOf(pod.Pod)));

@@ -48,7 +48,7 @@ internal sealed class FailureSearch(Func<ClusterState> newState, DateTimeOffset 
             var state = newState();
             var preview = new SchedulingPreview(state, now);
             preview.Run(objects.Select(ClusterChange.Added));
-            foreach (var pod in state.Waiting.Concat(state.Reserving)) preview.ReasonOf(pod);
+            foreach (var pod in state.Pending) preview.ReasonOf(pod);
             QueueStatuses.Of(state);
             FrameworkStatuses.Of(state);
             return false;

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Preemption;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Preemption;
@@ -37,10 +37,6 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
 
     public bool CanSearch => _work < Math.Max(WorkMin, (long)FullSearchesMax * state.Nodes.RowCount);
 
-    /// <summary>Adds up the requests of pods.</summary>
-    public static ImmutableArray<ResourceAmount> RequestsOf(IEnumerable<ScheduledPod> pods) =>
-        PodClass.TotalOf(pods.Select(pod => pod.Class));
-
     /// <summary>Grants another share of work, so that pods cannot use up that of frameworks.</summary>
     public void ResetWork() => _work = 0;
 
@@ -48,11 +44,8 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
     public PreemptionRule RuleFor(PreemptingPod preemptor, ImmutableArray<ResourceAmount> requests)
     {
         // Comparing a queue or adding up a reserving pod costs a fraction of evaluating a node.
-        _work += (state.Queues.Tree.All.Count + state.Reserving.Count) / 8;
-        var reservation = state.Reserving.FirstOrDefault()?.Queue.Node is { } queue
-            ? new Reservation(queue, RequestsOf(state.Reserving)) : null;
-        if (reservation is not null && IsBehindHolder(preemptor)) requests = Including(reservation, requests);
-        return new(state.Queues.Tree, preemptor, requests, history, reservation);
+        _work += (state.Queues.Tree.All.Count + ReservationClaims.CostIn(state)) / 8;
+        return ReservationClaims.RuleFor(state, preemptor, requests, history);
     }
 
     public SearchResult Search(PreemptionRule rule, bool includesOffers)
@@ -116,24 +109,6 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
         _cache.Clear();
     }
 
-    // Otherwise a queue claims its share twice. Its backlog preempts other queues, whose replacements then take the
-    // reserved capacity by right, and the holder never starts.
-    private bool IsBehindHolder(PreemptingPod pod)
-    {
-        var holder = state.Reserving.First();
-        return state.Features.HasLastingReservations && pod.Queue == holder.Queue.Node && !pod.IsService
-            && !pod.Outranks(holder.Priority, holder.IsCritical);
-    }
-
-    private static ImmutableArray<ResourceAmount> Including(
-        Reservation reservation, ImmutableArray<ResourceAmount> requests) =>
-    [
-        .. from request in requests
-           where request.Amount > 0
-           let total = (Int128)request.Amount + NodeTable.AmountOf(reservation.Requests, request.Resource)
-           select request with { Amount = long.CreateSaturating(total) },
-    ];
-
     private string? NameOfBudget(VictimSource source, VictimCandidate victim)
     {
         var pod = ((ScheduledPod)victim.Holder).Pod.As<Api.Kinds.Pods.Pod>();
@@ -156,11 +131,11 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
         }
     }
 
-    private static void Displace(Trial trial, ScheduledPod pod)
+    private void Displace(Trial trial, ScheduledPod pod)
     {
         if (pod.IsVacated) trial.MarkVictim(pod);
 
         // It is pending already if an earlier victim was of the same gang.
-        if (pod.Phase == SchedulingPhase.Nominated) trial.Lift(pod.Unit.Gang?.Reserved ?? [pod]);
+        if (pod.Phase == SchedulingPhase.Nominated) PodHold.Lift(state, trial, pod.Unit.Gang?.Held ?? [pod]);
     }
 }

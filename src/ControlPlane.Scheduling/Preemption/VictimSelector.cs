@@ -1,6 +1,7 @@
 using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 using ControlPlane.Scheduling.Status;
 
@@ -86,14 +87,14 @@ internal sealed partial class VictimSelector
         var queue = pod.Queue.Node!;
         var isGuaranteed = tree.FindGuarantee(queue, pod.Class.Requests) is not null
             || (queue.NearestGuaranteed is not null && IsHopeless(state, pod));
-        var share = QueueStatuses.ShareOf(state, queue) / queue.Settings.Weight;
+        var share = ReservedCapacity.ShareWithout(state, queue) / queue.Settings.Weight;
         return new(TurnOf(record), !pod.IsCritical, !isGuaranteed, queue.Tier, share);
     }
 
     // Such a pod is tried early, so that the guaranteed pods behind it keep their place among the queues.
     private static bool IsHopeless(ClusterState state, ScheduledPod pod)
     {
-        if (pod.IsReserving) return false;
+        if (pod.NodeName is not null) return false;
         return !pod.Class.FitsEmptyNode(state.Nodes) || !pod.Class.SatisfiesRulesSomewhere(state.Nodes)
             || !new ReservationLine(state).CanEverStart(pod);
     }
@@ -101,7 +102,7 @@ internal sealed partial class VictimSelector
     /// <summary>Returns the pods whose search has not failed since the last change, one for each gang.</summary>
     private Queue<(ScheduledPod Pod, SearchRecord Record)> UntriedOf(ClusterState state, PodQueue queue)
     {
-        var holder = state.Reserving.Take(1).Where(pod => pod.Queue == queue);
+        var holder = ReservedCapacity.LeaderIn(state, queue);
         var pods = queue.Waiting.Where(pod => pod.Unit.IsLedByPod);
         return new(from pod in queue.Turns.Order(pods).Concat(holder)
                    let record = state.Searches.Use(SearchLog.KeyOf(pod))
@@ -114,11 +115,10 @@ internal sealed partial class VictimSelector
         ClusterState state, ScheduledPod pod, SearchRecord record, List<PreemptionDecision> decisions)
     {
         var trial = new Trial(state);
-        if (pod.IsReserving && state.Reserving.Count <= GangSizeMax) trial.Lift(state.Reserving);
+        ReservationClaims.LiftOwn(state, trial, pod, GangSizeMax);
         var failure = pod.Unit.Gang is { } gang
             ? TryPreemptFor(state, gang, decisions) : TryPreemptFor(state, pod, decisions);
-        if (failure is not null && state.Reserving.Count > 0 && failure.Obstacle < Obstacle.Reservation
-            && !pod.Unit.IsGang && ReservedCapacity.Blocks(state, pod))
+        if (failure?.Obstacle < Obstacle.Reservation && !pod.Unit.IsGang && ReservedCapacity.Blocks(state, pod))
         {
             failure = new(Obstacle.Reservation);
         }
@@ -172,11 +172,11 @@ internal sealed partial class VictimSelector
         return failure;
     }
 
-    // No round has tried a reserved node, so there is no hold for it yet.
+    // No round has tried a reserved node, so it has held no pod back yet.
     private static bool IsHeldBack(ClusterState state, ScheduledPod pod, SearchResult result)
     {
         if (result.Found is not { } found) return false;
-        if (found.Victims.Count == 0) return state.Promotion.FindHold(pod) is not null;
+        if (found.Victims.Count == 0) return state.Promotion.FindBlockingNode(pod) is not null;
         return found.Victims.All(victim => victim.Kind == HolderKind.Reservation)
             && state.Promotion.WouldDisplace(pod, found.Row);
     }
@@ -203,7 +203,7 @@ internal sealed partial class VictimSelector
         return failure;
 
         // Which of a composite's groups will start is not known in advance.
-        PreemptionRule RuleFor(int index) => Pass.RuleFor(pods[index].AsPreemptor, PreemptionPass.RequestsOf(
+        PreemptionRule RuleFor(int index) => Pass.RuleFor(pods[index].AsPreemptor, ScheduledPod.RequestsOf(
             pods.Skip(index).TakeWhile(pod => pod.Gang == pods[index].Gang)));
 
         bool PreemptFor(int index)

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Preemption;
@@ -117,10 +118,11 @@ internal sealed class VictimSource : IVictimSource
     private HolderKind? KindOf(ScheduledPod pod)
     {
         if (_preemptor.Class.IsRevocable && !pod.Class.IsRevocable) return null;
-        if (pod.IsReserving) return HolderKind.Reservation;
         if (pod.Phase == SchedulingPhase.Nominated)
         {
-            return pod.Class.IsRevocable || _pass.Nominated.Contains(pod) ? null : HolderKind.Nomination;
+            var kind = PodHold.KindOf(pod);
+            var isKept = kind == HolderKind.Nomination && (pod.Class.IsRevocable || _pass.Nominated.Contains(pod));
+            return isKept ? null : kind;
         }
 
         if (pod.Phase != SchedulingPhase.Bound) return null;

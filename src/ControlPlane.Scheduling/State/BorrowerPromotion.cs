@@ -10,31 +10,31 @@ namespace ControlPlane.Scheduling.State;
 internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
 {
     // The pods that fit only where they would displace a borrower. Rounds skip them until capacity is freed.
-    private readonly Dictionary<(PodQueue Queue, PodClass Class), Hold> _holds = [];
+    private readonly Dictionary<(PodQueue Queue, PodClass Class), HoldBack> _heldBack = [];
     private long _availabilityVersion;
 
-    /// <summary>Ends the holds if capacity was freed since the last <see cref="AfterRounds"/>.</summary>
+    /// <summary>Lets all pods be tried again if capacity was freed since the last <see cref="AfterRounds"/>.</summary>
     public void BeforeRounds()
     {
         var isStale = _availabilityVersion != state.Nodes.AvailabilityVersion;
-        if (!state.Features.PromotesBorrowers || isStale) _holds.Clear();
+        if (!state.Features.PromotesBorrowers || isStale) _heldBack.Clear();
     }
 
-    /// <summary>Keeps the holds, although taking placements back has counted as freeing capacity.</summary>
+    /// <summary>Keeps pods held back, although taking placements back has counted as freeing capacity.</summary>
     public void AfterRounds() => _availabilityVersion = state.Nodes.AvailabilityVersion;
 
-    /// <summary>Ends the holds if one is for this node, which may lend more now.</summary>
+    /// <summary>Lets all pods be tried again if one is held back on this node, which may lend more now.</summary>
     public void OnReport(string nodeName)
     {
-        if (_holds.Values.Any(hold => hold.NodeName == nodeName)) _holds.Clear();
+        if (_heldBack.Values.Any(hold => hold.NodeName == nodeName)) _heldBack.Clear();
     }
 
-    public bool HoldsBack(PodQueue queue, PodClass wanted) => _holds.ContainsKey((queue, wanted));
+    public bool HoldsBack(PodQueue queue, PodClass wanted) => _heldBack.ContainsKey((queue, wanted));
 
     /// <summary>Returns a node whose borrower holds a pending pod back, or null.</summary>
-    public string? FindHold(ScheduledPod pod)
+    public string? FindBlockingNode(ScheduledPod pod)
     {
-        if (pod.Gang is not null || !_holds.TryGetValue((pod.Queue, pod.Class), out var hold)) return null;
+        if (pod.Gang is not null || !_heldBack.TryGetValue((pod.Queue, pod.Class), out var hold)) return null;
         return pod.Priority <= hold.Priority ? hold.NodeName : null;
     }
 
@@ -88,7 +88,7 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
         var row = nodes.RowOf(borrowers[0].NodeName!);
         if (borrowers.Find(borrower => borrower.Class.Requests.All(Fits)) is not { } fitting) return false;
         state.PromoteBorrower(fitting);
-        _holds.Clear();
+        _heldBack.Clear();
         return true;
 
         // It already holds its other resources.
@@ -99,14 +99,13 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
     /// <summary>Places alike pods on other nodes than the given ones, and holds them back if none is left.</summary>
     private void PlaceElsewhere(Queue<ScheduledPod> pods, List<string> nodeNames, List<ScheduledPod> placed)
     {
-        var nodes = state.Nodes;
-        var closed = new List<(int Row, ResourceAmount Slots)>();
-        nodeNames.ForEach(Close);
+        var trial = new Trial(state);
+        foreach (var name in nodeNames) trial.Close(state.Nodes.RowOf(name));
         while (pods.TryPeek(out var pod))
         {
-            if (placer.Place([new QueueBacklog(pod.Queue.Node!, [pod.Class])], [[pod]], 1).Count == 0)
+            if (placer.PlaceUnit([pod]).Count == 0)
             {
-                _holds[(pod.Queue, pod.Class)] = new Hold(pod.Priority, nodeNames[0]);
+                _heldBack[(pod.Queue, pod.Class)] = new HoldBack(pod.Priority, nodeNames[0]);
                 break;
             }
 
@@ -119,21 +118,12 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
 
             state.Release(pod);
             if (TryPromote(borrowers)) break;
-            Close(borrowers[0].NodeName!);
+            trial.Close(state.Nodes.RowOf(borrowers[0].NodeName!));
         }
 
-        foreach (var (row, slots) in closed) nodes.Release(row, [slots]);
-
-        // Every pod needs a pod slot, so a round skips a node without any.
-        void Close(string nodeName)
-        {
-            var row = nodes.RowOf(nodeName);
-            var slots = new ResourceAmount(NodeTable.PodsResource, nodes.FreeOf(row, NodeTable.PodsResource));
-            nodes.Allocate(row, [slots]);
-            closed.Add((row, slots));
-        }
+        trial.Discard();
     }
 
     /// <param name="Priority">The highest priority that it applies to.</param>
-    private readonly record struct Hold(int Priority, string NodeName);
+    private readonly record struct HoldBack(int Priority, string NodeName);
 }

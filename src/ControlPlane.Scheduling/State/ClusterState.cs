@@ -30,10 +30,7 @@ internal sealed partial class ClusterState
 
     private readonly PodClasses _classes;
     private readonly NodePacking _packing;
-    private readonly RoundPlacer _placer;
     private readonly NotRunningPods _notRunning;
-    private readonly PodNominations _podNominations;
-    private readonly VacatedCapacity _vacated;
     private long _version;
     private long _holdersVersion;
     private int _selectionsMax = SpareSelectionsMax;
@@ -63,16 +60,13 @@ internal sealed partial class ClusterState
         Offers = new(Nodes, Queues, Frameworks);
         Nominations = new(this);
         Revocable = new(this);
-        Usage = new(this);
         StoredUsage = new(this);
         _packing = new(Nodes);
-        _placer = new(this, _packing);
-        Promotion = new(this, _placer);
-        Guests = new(this, _placer);
+        Placer = new(this, _packing);
+        Promotion = new(this, Placer);
         Replacements = new(this);
         _notRunning = new(Queues);
-        _podNominations = new(this, _placer);
-        _vacated = new(this, _placer);
+        Vacated = new(this);
     }
 
     public NodeTable Nodes { get; } = new();
@@ -130,17 +124,15 @@ internal sealed partial class ClusterState
 
     public BorrowerPromotion Promotion { get; }
 
-    public ReservationGuests Guests { get; }
+    public RoundPlacer Placer { get; }
 
     public ServiceReplacements Replacements { get; }
 
     public PoolHistory History { get; } = new();
 
-    public UsageMeter Usage { get; }
+    public UsageClock Usage { get; } = new();
 
     public StoredUsage StoredUsage { get; }
-
-    public TaskNominations Nominations { get; }
 
     /// <summary>The frameworks whose unmet demand counts in their queues.</summary>
     public IEnumerable<ScheduledFramework> Demanding =>
@@ -156,9 +148,6 @@ internal sealed partial class ClusterState
 
     /// <summary>The terminating pods that still hold resources on a node.</summary>
     public IReadOnlyCollection<ScheduledPod> Terminating => _notRunning.Terminating;
-
-    /// <summary>The pods of the current reservation. See <see cref="ScheduledPod.IsReserving"/>.</summary>
-    public IReadOnlyCollection<ScheduledPod> Reserving => _notRunning.Reserving;
 
     /// <summary>The pending pods, queue by queue, in scheduling order.</summary>
     public IEnumerable<ScheduledPod> Waiting => Queues.All.SelectMany(queue => queue.Waiting);
@@ -224,7 +213,7 @@ internal sealed partial class ClusterState
     {
         Queues.Refresh(_pods.Values);
         _notRunning.Refresh();
-        _vacated.Refresh();
+        Vacated.Refresh();
         GangFailures.Refresh();
         Frameworks.Refresh();
         Offers.Refresh();
@@ -240,8 +229,7 @@ internal sealed partial class ClusterState
     /// the result. Also makes offers, which it adds to <see cref="OfferMap.Unpublished"/>.
     /// </summary>
     /// <returns>The pods that were placed, or null if no pod or framework could be tried.</returns>
-    public List<ScheduledPod>? Place(int placementsMax) => _vacated.PlaceSuccessor(placementsMax)
-        ?? Guests.PlaceReplacements(placementsMax) ?? _placer.Place(placementsMax) ?? Guests.Backfill(placementsMax);
+    public List<ScheduledPod>? Place(int placementsMax) => Placer.Place(placementsMax);
 
     /// <summary>Records the node on which a round has allocated a pod's resources.</summary>
     public void Assume(ScheduledPod pod, int row)
@@ -276,37 +264,11 @@ internal sealed partial class ClusterState
         UpdateNotRunning(pod);
     }
 
-    /// <summary>Sets <see cref="ScheduledPod.IsVacated"/>, and lets other pods use the pod's claims.</summary>
-    public void MarkVacated(ScheduledPod pod)
-    {
-        pod.IsVacated = true;
-        _holdersVersion++;
-        UpdateNotRunning(pod);
-        Volumes?.SetNode(pod.Pod.As<Pod>(), null);
-    }
-
     /// <summary>Removes a pod's record, and frees its resources.</summary>
     public void Untrack(ScheduledPod pod)
     {
         Move(pod, SchedulingPhase.Untracked, null);
         Gangs.Trim(pod.Gang);
-    }
-
-    /// <summary>Holds resources for a pending pod on a node that other pods must leave first.</summary>
-    /// <param name="isReserving">See <see cref="ScheduledPod.IsReserving"/>.</param>
-    public void Nominate(ScheduledPod pod, int row, bool isReserving = false)
-    {
-        pod.IsReserving = isReserving;
-        Move(pod, SchedulingPhase.Nominated, Nodes.AttributesOf(row)!.Name);
-        pod.Unit.Gang?.AddReserved(pod);
-    }
-
-    /// <summary>Assumes a nominated pod on its node, for binding.</summary>
-    public void Promote(ScheduledPod pod)
-    {
-        Move(pod, SchedulingPhase.Assumed, pod.NodeName);
-        pod.Queue.Turns.OnStarted(pod);
-        _placer.ChoosePorts(pod);
     }
 
     /// <summary>Charges a bound borrower to its node's regular capacity from now on.</summary>
@@ -317,27 +279,6 @@ internal sealed partial class ClusterState
         _holdersVersion++;
         Reclassify(pod);
     }
-
-    /// <summary>Ends the reservation, and returns its pods to pending.</summary>
-    public void ReleaseReservation() => Reserving.ToList().ForEach(Release);
-
-    /// <summary>Releases a gang's reservation and returns its pods to pending.</summary>
-    public void Release(Gang gang)
-    {
-        foreach (var pod in gang.Reserved.ToList()) Release(pod);
-    }
-
-    /// <summary>Releases a pod's reservation and returns it to pending.</summary>
-    public void Release(ScheduledPod pod) => Move(pod, SchedulingPhase.Waiting, null);
-
-    /// <inheritdoc cref="PodNominations.PromoteGangs"/>
-    public List<ScheduledPod> PromoteReserved() => _podNominations.PromoteGangs();
-
-    /// <inheritdoc cref="PodNominations.PromotePods"/>
-    public List<ScheduledPod> PromoteNominated() => _podNominations.PromotePods();
-
-    /// <inheritdoc cref="PodNominations.Restore"/>
-    public void RestoreNominations() => _podNominations.Restore();
 
     /// <summary>Applies the result of a binding write, unless the watch reported it first.</summary>
     /// <param name="next">
@@ -521,7 +462,7 @@ internal sealed partial class ClusterState
         wanted.RecordArrival(Nodes, _packing);
         var pod = new ScheduledPod(item, wanted) { Queue = Queues.Of(item.Namespace!), Gang = Gangs.Of(view) };
         if (!view.IsBound) Replacements.OnArrival(pod);
-        _vacated.OnArrival(pod);
+        Vacated.OnArrival(pod);
         return pod;
     }
 
@@ -532,7 +473,7 @@ internal sealed partial class ClusterState
     {
         if (!_pods.TryGetValue(uid, out var pod)) return;
         Replacements.OnLeaving(pod);
-        if (!_vacated.TryKeep(pod)) Untrack(pod);
+        if (!Vacated.TryKeep(pod)) Untrack(pod);
     }
 
     /// <summary>

@@ -22,7 +22,7 @@ internal sealed class Gang(ResourceKey key)
     private bool _endsTogether;
     private bool _isRestarting;
     private int _minCount = int.MaxValue;
-    private int _reservedCount;
+    private int _heldCount;
 
     public ResourceKey Key => key;
 
@@ -98,7 +98,7 @@ internal sealed class Gang(ResourceKey key)
     /// <summary>Whether the group's status already records that it was scheduled.</summary>
     public bool IsReported { get; set; }
 
-    /// <summary>The gang's pods that have a node, excluding those that only have a reservation.</summary>
+    /// <summary>The gang's pods that have a node, excluding those that are only nominated.</summary>
     public IReadOnlyCollection<ScheduledPod> Assigned => _assigned;
 
     public int AssignedCount => _assigned.Count;
@@ -109,11 +109,11 @@ internal sealed class Gang(ResourceKey key)
     /// <summary>The first pending pod, or null.</summary>
     public ScheduledPod? First => _waiting.Min;
 
-    /// <summary>The pods that hold a reservation until the whole gang fits.</summary>
-    public List<ScheduledPod> Reserved { get; } = [];
+    /// <summary>The nominated pods, which hold capacity until the whole gang fits.</summary>
+    public List<ScheduledPod> Held { get; } = [];
 
-    /// <summary>Whether no pod has left <see cref="Reserved"/> since the last one was added.</summary>
-    public bool IsFullyReserved => Reserved.Count == _reservedCount && (IsComposite || Reserved.Count >= MinCount);
+    /// <summary>Whether no pod has left <see cref="Held"/> since the last one was added.</summary>
+    public bool IsFullyHeld => Held.Count == _heldCount && (IsComposite || Held.Count >= MinCount);
 
     /// <summary>The sequence number of its last reservation, or 0 if it has had none.</summary>
     public long LastReservation { get; set; }
@@ -122,12 +122,12 @@ internal sealed class Gang(ResourceKey key)
     public int WaitingMemberCount => IsComposite ? _children.Count(part => part.HasEnough) : _waiting.Count;
 
     /// <summary>
-    /// Whether it is the top gang that has not started, holds no reservation and has all required members.
+    /// Whether it is the top gang that has not started, holds no capacity and has all required members.
     /// </summary>
-    public bool IsReady => !HasStarted && Reserved.Count == 0 && StartsWith == this && HasEnough;
+    public bool IsReady => !HasStarted && Held.Count == 0 && StartsWith == this && HasEnough;
 
     public bool IsEmpty =>
-        Group is null && AssignedCount == 0 && _waiting.Count == 0 && Reserved.Count == 0 && _children.Count == 0;
+        Group is null && AssignedCount == 0 && _waiting.Count == 0 && Held.Count == 0 && _children.Count == 0;
 
     private int RunningCount =>
         IsComposite ? _children.Count(part => part.IsRunning) : _assigned.Count(pod => !pod.IsTerminating);
@@ -173,7 +173,7 @@ internal sealed class Gang(ResourceKey key)
         ClearUnschedulable();
     }
 
-    /// <summary>Moves this gang and its pods under another gang. The pods must not hold a reservation.</summary>
+    /// <summary>Moves this gang and its pods under another gang. The pods must not be nominated.</summary>
     /// <param name="parent">The new parent, or null for none.</param>
     public void MoveUnder(Gang? parent)
     {
@@ -197,10 +197,10 @@ internal sealed class Gang(ResourceKey key)
         ClearUnschedulable();
     }
 
-    public void AddReserved(ScheduledPod pod)
+    public void AddHeld(ScheduledPod pod)
     {
-        Reserved.Add(pod);
-        _reservedCount = Reserved.Count;
+        Held.Add(pod);
+        _heldCount = Held.Count;
     }
 
     /// <summary>Records a phase transition of one of this PodGroup's pods.</summary>
@@ -213,7 +213,7 @@ internal sealed class Gang(ResourceKey key)
             if (next == SchedulingPhase.Waiting) gang._waiting.Add(pod);
             if (hasNode) gang._assigned.Add(pod);
             else gang._assigned.Remove(pod);
-            if (next != SchedulingPhase.Nominated) gang.Reserved.Remove(pod);
+            if (next != SchedulingPhase.Nominated) gang.Held.Remove(pod);
             gang.WasScheduled |= gang.AssignedCount > 0;
             if (hasNode && !pod.IsTerminating) gang._isRestarting = false;
         }

@@ -24,7 +24,7 @@ internal static class GangTurns
     {
         if (!state.Features.HasLastingReservations) return 1;
         if (pod.Gang is not { Group: not null } gang || pod.IsService) return 1;
-        if (pod.IsReserving) return state.Reserving.Count;
+        if (pod.IsPending) return pod.Unit.Gang?.Held.Count ?? 1;
         if (gang.AssignedCount > gang.MinCount) return 1;
         var view = pod.Pod.As<Pod>();
         var boundAt = view.Status.Conditions.Find("PodScheduled")?.LastTransitionTime;

@@ -103,8 +103,8 @@ internal sealed class RevocablePool(ClusterState state)
         var reservedMemory = 0L;
         foreach (var pod in state.PodsOn(nodeName))
         {
-            // A reservation is subtracted from the node's free capacity, but uses none of it.
-            if (pod.IsReserving)
+            // What a pending pod holds is subtracted from the node's free capacity, but uses none of it.
+            if (pod.IsPending)
             {
                 reservedCpu += NodeTable.AmountOf(pod.Class.Requests, NodeTable.CpuResource);
                 reservedMemory += NodeTable.AmountOf(pod.Class.Requests, NodeTable.MemoryResource);

@@ -126,13 +126,21 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
         return placed;
     }
 
+    /// <summary>Runs a round for one pod, or for the initial pods of one gang. Does not protect borrowers.</summary>
+    /// <param name="shape">Null for a single pod.</param>
+    /// <returns>The pods with which it starts. Empty if it does not fit.</returns>
+    public List<ScheduledPod> PlaceUnit(List<ScheduledPod> pods, GangShape? shape = null)
+    {
+        var line = new QueueBacklog(pods[0].Queue.Node!, [.. pods.Select(pod => pod.Class)]);
+        if (shape is not null) line = line with { Gangs = new Dictionary<int, GangShape> { [0] = shape } };
+        return Place([line], [pods], pods.Count);
+    }
+
     /// <param name="candidates">The pods of each line.</param>
-    public List<ScheduledPod> Place(List<QueueBacklog> lines, List<List<ScheduledPod>> candidates, int placementsMax)
+    private List<ScheduledPod> Place(List<QueueBacklog> lines, List<List<ScheduledPod>> candidates, int placementsMax)
     {
         if (state.OnCandidate is not null) candidates.ForEach(pods => pods.ForEach(state.OnCandidate));
-        var reserving = state.Features.HasLastingReservations ? state.Reserving.FirstOrDefault()?.Queue.Node : null;
-        state.Queues.Tree.Turns.Reserved =
-            reserving is null ? null : (reserving, PodClass.TotalOf(state.Reserving.Select(pod => pod.Class)));
+        state.RefreshTurns();
         Round.Place(state.Nodes, state.Queues.Tree, lines, placementsMax, state.Nodes.SharesRevocable ? null : packing);
         var placed = new List<ScheduledPod>();
         for (var line = 0; line < lines.Count; line++)
@@ -198,5 +206,5 @@ internal sealed class RoundPlacer(ClusterState state, NodePacking packing)
     }
 
     private bool CanTry(ScheduledPod pod) =>
-        state.CanTry(pod.Class, pod.Queue) && state.Promotion.FindHold(pod) is null;
+        state.CanTry(pod.Class, pod.Queue) && state.Promotion.FindBlockingNode(pod) is null;
 }

@@ -77,9 +77,16 @@ internal sealed class ScheduledPod
 
     /// <summary>
     /// Whether it is nominated without victims, and collects capacity as other pods finish. Such a reservation can
-    /// overcommit its node and its queue's limit, and does not delay the pods that are nominated beside it.
+    /// overcommit its node and its queue's limit, and does not delay the pods that are nominated beside it. Only
+    /// the directory Holds may read it.
     /// </summary>
     public bool IsReserving { get; set; }
+
+    /// <summary>Whether it has neither a node to run on, nor victims that are freeing one.</summary>
+    public bool IsPending => NodeName is null || IsReserving;
+
+    /// <summary>Whether it runs on its node or is about to, and stays there.</summary>
+    public bool CountsAsRunning => !IsPending && !IsTerminating;
 
     /// <summary>The sequence number of its last reservation, or 0 if it has had none.</summary>
     public long LastReservation { get; set; }
@@ -199,6 +206,10 @@ internal sealed class ScheduledPod
         if (order == 0) order = left.AssignedAt.CompareTo(right.AssignedAt);
         return order != 0 ? order : string.CompareOrdinal(left.Pod.Uid, right.Pod.Uid);
     });
+
+    /// <summary>Adds up the requests of pods.</summary>
+    public static ImmutableArray<ResourceAmount> RequestsOf(IEnumerable<ScheduledPod> pods) =>
+        PodClass.TotalOf(pods.Select(pod => pod.Class));
 
     /// <summary>
     /// Sets the placement sort key. A pod placed by this scheduler sorts after all earlier ones. A pod that was already

@@ -43,7 +43,9 @@ internal sealed class SearchLog
     public static object KeyOf(ScheduledPod pod)
     {
         if (pod.Unit.Gang is { } gang) return gang;
-        return pod.IsReserving ? pod : pod.AsPreemptor;
+
+        // A pod that holds capacity can succeed where an alike pod has failed.
+        return pod.NodeName is null ? pod.AsPreemptor : pod;
     }
 
     /// <summary>Starts a pass, and forgets the records that the last one did not use.</summary>

@@ -13,7 +13,7 @@ internal sealed class ServiceLoad(ClusterState state)
     {
         if (_onNode.TryGetValue((row, resource), out var known)) return known;
         return _onNode[(row, resource)] = state.PodsOn(state.Nodes.AttributesOf(row)!.Name)
-            .Where(pod => pod is { IsService: true, IsTerminating: false, IsReserving: false })
+            .Where(pod => pod is { IsService: true, CountsAsRunning: true })
             .Sum(pod => NodeTable.AmountOf(pod.Class.Requests, resource));
     }
 

@@ -71,7 +71,7 @@ internal sealed class RunningServices(ClusterState state)
         if (ServiceKey.Of(pod) is not { } service) return [];
         if (_replicas.TryGetValue(pod.Queue, out var known)) return known[service];
         var replicas = _replicas[pod.Queue] = pod.Queue.Assigned
-            .Where(other => other is { IsService: true, IsTerminating: false, IsReserving: false })
+            .Where(other => other is { IsService: true, CountsAsRunning: true })
             .Select(other => new Replica(ServiceKey.Of(other), OwnerOf(other), IsClosed(other.NodeName!)))
             .Distinct().ToLookup(replica => replica.Service);
         return replicas[service];

@@ -23,7 +23,7 @@ internal sealed class TaskNomination(ScheduledFramework framework, PodClass size
 }
 
 /// <summary>
-/// Holds what preemption frees for frameworks, so that the victims' replacements cannot take it, and then offers it.
+/// Holds what preemption frees for frameworks, so that the victims' replacements cannot take it.
 /// </summary>
 internal sealed class TaskNominations(ClusterState state)
 {
@@ -52,47 +52,7 @@ internal sealed class TaskNominations(ClusterState state)
         foreach (var task in _all) Charge(task);
     }
 
-    /// <summary>Offers the capacity that has become free, and drops the nominations that cannot succeed.</summary>
-    /// <returns>Whether it made an offer.</returns>
-    public bool Promote()
-    {
-        if (_all.Count == 0) return false;
-        var nodes = state.Nodes;
-        var ready = new List<TaskNomination>();
-        foreach (var task in _all.ToList())
-        {
-            var row = nodes.RowOf(task.NodeName);
-            var isPossible = task.Queue is not null && task.Framework.StillWants(task.Size, task.NodeName)
-                && task.Framework.Size.IsAdmittedBy(nodes, row);
-            var held = new NominatedCapacity(state, task.Size, task.Queue, task.NodeName);
-            var isFree = false;
-            if (isPossible) task.Gpus = held.Check(task.Gpus, out isFree);
-            if (isFree)
-            {
-                ready.Add(task);
-            }
-            else if (!isPossible || !held.IsBeingFreed)
-            {
-                Remove(task);
-            }
-        }
-
-        foreach (var own in ready.GroupBy(task => task.Framework))
-        {
-            var round = new OfferRound(state, []);
-            foreach (var task in own)
-            {
-                Remove(task);
-                round.PlaceOn(own.Key, task.Queue!, nodes.RowOf(task.NodeName), task.Gpus);
-            }
-
-            round.Finish();
-        }
-
-        return ready.Count > 0;
-    }
-
-    private void Remove(TaskNomination task)
+    public void Remove(TaskNomination task)
     {
         _all.Remove(task);
         task.Framework.NominatedCount--;

@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Kernels;
+using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduling.State;
 
@@ -11,26 +11,7 @@ internal sealed class Trial(ClusterState state)
     private readonly (long, long) _checkpoint = state.Checkpoint;
     private List<Action>? _undo;
     private Action? _onCommit;
-    private bool _isReversible = true;
-
-    /// <summary>Returns nominated pods to pending. If the node of one is gone, they stay pending for good.</summary>
-    public void Lift(IEnumerable<ScheduledPod> pods)
-    {
-        var places = pods.Select(pod => (Pod: pod, pod.Class, Row: state.Nodes.RowOf(pod.NodeName!), pod.IsReserving))
-            .ToList();
-        foreach (var place in places) state.Release(place.Pod);
-        if (places.Exists(place => place.Row == BestFit.None)) _isReversible = false;
-        else OnDiscard(NominateAgain);
-
-        void NominateAgain()
-        {
-            foreach (var (pod, wanted, row, isReserving) in places)
-            {
-                if (pod.Class != wanted) pod.Queue.ChangeClass(pod, wanted);
-                state.Nominate(pod, row, isReserving);
-            }
-        }
-    }
+    private bool _resetsVersions = true;
 
     public void Nominate(ScheduledPod pod, int row)
     {
@@ -57,6 +38,28 @@ internal sealed class Trial(ClusterState state)
         OnDiscard(() => state.Nodes.Allocate(row, pod.Class.Requests, pod.Gpus));
     }
 
+    /// <summary>Takes a pod's resources out of its queue's usage, and changes nothing else.</summary>
+    public void Uncharge(ScheduledPod pod)
+    {
+        if (pod.Queue.Node is not { } queue) return;
+        state.Queues.Tree.Release(queue, pod.Class.Requests);
+        OnDiscard(() => state.Queues.Tree.Allocate(queue, pod.Class.Requests));
+    }
+
+    /// <summary>Makes rounds skip a node, by taking its free pod slots.</summary>
+    public void Close(int row)
+    {
+        var slots = new ResourceAmount(NodeTable.PodsResource, state.Nodes.FreeOf(row, NodeTable.PodsResource));
+        state.Nodes.Allocate(row, [slots]);
+        OnDiscard(() => state.Nodes.Release(row, [slots]));
+
+        // What has not fit meanwhile must be tried again.
+        KeepVersions();
+    }
+
+    /// <summary>Makes <see cref="Discard"/> count as a change, which invalidates the caches.</summary>
+    public void KeepVersions() => _resetsVersions = false;
+
     /// <summary>Registers how to undo a change that the caller has made.</summary>
     public void OnDiscard(Action undo) => (_undo ??= []).Add(undo);
 
@@ -72,6 +75,6 @@ internal sealed class Trial(ClusterState state)
     public void Discard()
     {
         for (var index = (_undo?.Count ?? 0) - 1; index >= 0; index--) _undo![index]();
-        if (_isReversible) state.Checkpoint = _checkpoint;
+        if (_resetsVersions) state.Checkpoint = _checkpoint;
     }
 }

@@ -9,7 +9,7 @@ namespace ControlPlane.Scheduling.State;
 /// then, the old record stays on its node, where preemption treats it as a nomination. One stand-in, which upgrades
 /// a database, can use that capacity in between.
 /// </summary>
-internal sealed class VacatedCapacity(ClusterState state, RoundPlacer placer)
+internal sealed class VacatedCapacity(ClusterState state)
 {
     /// <summary>A scale-down looks the same to the scheduler, and delays the pending pods by this much.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(15);
@@ -22,7 +22,7 @@ internal sealed class VacatedCapacity(ClusterState state, RoundPlacer placer)
         if (pod.IsVacated) return true;
         if (!IsMember(pod) || !HasRivals() || _vacancies.ContainsKey(PlaceOf(pod))) return false;
         var nominated = state.PodsOn(pod.NodeName!)
-            .Where(other => other is { Phase: SchedulingPhase.Nominated, IsReserving: false }).ToList();
+            .Where(other => other is { Phase: SchedulingPhase.Nominated, IsPending: false }).ToList();
 
         // Its victims would have been stopped in vain.
         if (nominated.Exists(other => other.HasPreempted)) return false;
@@ -53,16 +53,15 @@ internal sealed class VacatedCapacity(ClusterState state, RoundPlacer placer)
         }
     }
 
-    /// <summary>Frees the capacity of pending successors, and lets each choose first. Call it before a round.</summary>
-    /// <returns>Null if none was placed.</returns>
-    public List<ScheduledPod>? PlaceSuccessor(int placementsMax)
+    /// <summary>Frees the capacity of one pending successor.</summary>
+    /// <returns>The successor, which must choose its node before any other pod. Null if there is none.</returns>
+    public ScheduledPod? FreeForSuccessor()
     {
         foreach (var vacancy in _vacancies.Values)
         {
             if (vacancy.Successor is not { Phase: SchedulingPhase.Waiting, Gang: null } successor) continue;
             Free(vacancy);
-            if (placer.PlaceOnly([successor], 1) is [_] placed) return placed;
-            if (state.Guests.PlaceReplacements(placementsMax) is { } onReserved) return onReserved;
+            return successor;
         }
 
         return null;

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Status;
@@ -16,7 +17,7 @@ internal static class LineStatus
     /// <summary>Returns the reservation's holder, and then the front of those that can start as pods finish.</summary>
     public static JsonArray Of(ClusterState state, PodQueue queue)
     {
-        var holder = state.Reserving.Take(1).Where(pod => pod.Queue == queue);
+        var holder = ReservedCapacity.LeaderIn(state, queue);
         var waiting = queue.Turns.Order(queue.Waiting).Take(PodsMax).Where(IsQueued);
         var entries = holder.Concat(waiting).Select(pod => QueueLineEntry.Of(pod.Pod.As<Pod>()));
         return new([.. entries.Distinct().Take(EntriesMax).Select(uid => (JsonNode)uid)]);

@@ -1,6 +1,7 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Status;
@@ -44,9 +45,8 @@ internal sealed class ObstacleMessages(ClusterState state)
             Obstacle.Share => ($"with this pod, {queue} would exceed its fair share, or push another below it",
                 "Request less, or raise the queue's guarantee or tier"),
             Obstacle.Policy => ("its preemptionPolicy is Never", "Use a priority class that preempts"),
-            Obstacle.Reservation when state.Reserving.FirstOrDefault() is { } holder =>
-                ($"the free capacity is reserved for {NameOf(holder, pod)}",
-                    $"Wait {ReservationEnd}, or add capacity"),
+            Obstacle.Reservation when ReservationReport.HolderFor(state, pod) is { } holder =>
+                ($"the free capacity is reserved for {holder}", $"Wait {ReservationEnd}, or add capacity"),
             Obstacle.Cycle => ("it would repeat a cycle of preemptions between queues", "Wait, or add capacity"),
             Obstacle.Budget => ($"{BudgetOf(record, pod)} allows no more disruptions",
                 "Relax that budget, or add capacity"),
@@ -62,14 +62,6 @@ internal sealed class ObstacleMessages(ClusterState state)
         var exclusion = obstacle == Obstacle.Share && _turns.ExclusionOf(pod.Queue) is { } why ? $" {why}" : "";
         var kind = obstacle == Obstacle.Reservation ? WaitCause.Reserved : WaitCause.Capacity;
         return new(kind, $"Nothing is preempted: {cause}.{exclusion}", $"{cure}.{rollout}");
-    }
-
-    // Whoever reads a pod's message may have no access to other namespaces.
-    private static string NameOf(ScheduledPod holder, ScheduledPod reader)
-    {
-        var queue = $"queue \"{holder.Queue.Name}\"";
-        if (holder.Pod.Namespace != reader.Pod.Namespace) return queue;
-        return $"{holder.Unit} of {queue}";
     }
 
     private static string BudgetOf(SearchRecord record, ScheduledPod reader) =>

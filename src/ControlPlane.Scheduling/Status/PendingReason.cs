@@ -64,18 +64,7 @@ internal sealed record PendingReason(WaitCause Cause, string Text, string Advice
             return Of(state, pod.Gang!, gang);
         }
 
-        if (pod.IsReserving && state.Queues.Tree.FindOverLimit(queue, pod.Class.Requests) is { } full)
-        {
-            return new(WaitCause.QueueLimit, $"it would exceed the limit of queue \"{full.Name}\".",
-                "It starts once enough pods under the limit finish.");
-        }
-
-        if (pod.IsReserving)
-        {
-            return new(WaitCause.Reserving, "no node has enough free capacity.",
-                $"It is reserved on {pod.NodeName} as it becomes free.");
-        }
-
+        if (pod.NodeName is not null) return OfHolder(state, pod, queue);
         if (state.Offers.All.Count > 0 && state.Offers.Blocking(pod.Class, queue).FirstOrDefault() is { } offer)
         {
             var framework = offer.Framework.Name.Namespace == pod.Pod.Namespace
@@ -89,7 +78,7 @@ internal sealed record PendingReason(WaitCause Cause, string Text, string Advice
             return OfLimit(state, pod, limited, resource);
         }
 
-        if (state.Promotion.FindHold(pod) is { } nodeName)
+        if (state.Promotion.FindBlockingNode(pod) is { } nodeName)
         {
             return new(WaitCause.Borrower, "it fits only where it would displace a borrower of its queue.",
                 $"Wait for a pod on {nodeName} to finish, or raise its priority above the borrower's.");
@@ -101,6 +90,18 @@ internal sealed record PendingReason(WaitCause Cause, string Text, string Advice
         }
 
         return OfNodes(explanation, pod.Class.FitsEmptyNode(state.Nodes));
+    }
+
+    private static PendingReason OfHolder(ClusterState state, ScheduledPod pod, QueueNode queue)
+    {
+        if (state.Queues.Tree.FindOverLimit(queue, pod.Class.Requests) is { } full)
+        {
+            return new(WaitCause.QueueLimit, $"it would exceed the limit of queue \"{full.Name}\".",
+                "It starts once enough pods under the limit finish.");
+        }
+
+        return new(WaitCause.Reserving, "no node has enough free capacity.",
+            $"It is reserved on {pod.NodeName} as it becomes free.");
     }
 
     private static PendingReason OfNodes(FitDiagnosis explanation, bool fitsEmptyNode)
@@ -147,7 +148,7 @@ internal sealed record PendingReason(WaitCause Cause, string Text, string Advice
 
         var lacking = own.SelfAndAncestors.FirstOrDefault(
             gang => !gang.HasStarted && gang.WaitingMemberCount < gang.MinCount);
-        if (whole.Reserved.Count == 0 && lacking is not null)
+        if (whole.Held.Count == 0 && lacking is not null)
         {
             var suffix = lacking.IsComposite ? " with enough pods" : "";
             return new(WaitCause.GangIncomplete, $"{Start(lacking)} has {lacking.WaitingMemberCount}{suffix}.", "");
@@ -156,19 +157,19 @@ internal sealed record PendingReason(WaitCause Cause, string Text, string Advice
         if (LimitOf(state, whole) is { } limited)
         {
             var text = $"{Start(whole)} that would exceed the limit of queue \"{limited.Name}\".";
-            if (whole.Reserved.Count == 0 && whole.ExceedsLimitOf(limited))
+            if (whole.Held.Count == 0 && whole.ExceedsLimitOf(limited))
             {
                 return new(WaitCause.ExceedsQueueLimit, text, $"{AboveLimit} Raise the limit.");
             }
 
             return new(WaitCause.QueueLimit, text,
-                whole.Reserved.Count > 0 ? "It starts once enough pods under the limit finish." : "Raise the limit.");
+                whole.Held.Count > 0 ? "It starts once enough pods under the limit finish." : "Raise the limit.");
         }
 
         var places = own.SelfAndAncestors.Where(gang => gang.Together is not null)
             .Select(gang => $" in one {gang.Together!.Label}");
         var shortage = $"{Start(whole)} there is not enough capacity{string.Concat(places)}.";
-        if (whole.Reserved.Count > 0)
+        if (whole.Held.Count > 0)
         {
             return new(WaitCause.Reserving, shortage, "Capacity is reserved for it as it becomes free.");
         }
@@ -181,7 +182,7 @@ internal sealed record PendingReason(WaitCause Cause, string Text, string Advice
     private static QueueNode? LimitOf(ClusterState state, Gang gang)
     {
         var tree = state.Queues.Tree;
-        if (gang.Reserved is [{ Queue.Node: { } reserving } first, ..])
+        if (gang.Held is [{ Queue.Node: { } reserving } first, ..])
         {
             return tree.FindOverLimit(reserving, first.Class.Requests);
         }

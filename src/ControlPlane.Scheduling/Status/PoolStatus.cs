@@ -2,8 +2,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Rounds;
 using ControlPlane.Scheduling.Constraints;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Status;
@@ -18,7 +18,7 @@ internal static class PoolStatus
     {
         // In every queue, it would rewrite all of them whenever a pod starts.
         if (queue == Queue.DefaultName) status["pool"] = PoolOf(state);
-        if (queue == state.Reserving.FirstOrDefault()?.Queue.Name) status["reservation"] = ReservationOf(state);
+        if (ReservationReport.Of(state, queue) is { } report) status["reservation"] = StatusOf(state, report);
         if (state.History.PreemptedCountOf(queue) is > 0 and var count) status["preemptedPods"] = count;
     }
 
@@ -64,20 +64,16 @@ internal static class PoolStatus
         };
     }
 
-    private static JsonObject ReservationOf(ClusterState state)
+    private static JsonObject StatusOf(ClusterState state, ReservationReport report)
     {
-        var requested = PodClass.TotalOf(state.Reserving.Select(pod => pod.Class))
-            .ToDictionary(request => request.Resource, request => (Int128)request.Amount);
-        var occupied = ReservedCapacity.UncollectedIn(state);
-        var collected = requested.ToDictionary(one => one.Key, one => one.Value - occupied.GetValueOrDefault(one.Key));
         var reservation = new JsonObject
         {
-            ["podUid"] = state.Reserving.Min(ScheduledPod.QueueOrder)!.Pod.Uid,
+            ["podUid"] = report.PodUid,
             ["since"] = Timestamps.Format(state.History.ReservedSince),
-            ["requested"] = QueueStatuses.Quantities(state.Nodes, requested),
-            ["collected"] = QueueStatuses.Quantities(state.Nodes, collected),
+            ["requested"] = QueueStatuses.Quantities(state.Nodes, report.Requested),
+            ["collected"] = QueueStatuses.Quantities(state.Nodes, report.Collected),
         };
-        if (ReservedCapacity.PromisedStartIn(state) is { } start) reservation["startsBy"] = Timestamps.Format(start);
+        if (report.StartsBy is { } start) reservation["startsBy"] = Timestamps.Format(start);
         return reservation;
     }
 }

@@ -5,6 +5,7 @@ using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduling.Constraints;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 using Amounts = System.Collections.Generic.Dictionary<int, System.Int128>;
 
@@ -46,10 +47,10 @@ internal static class QueueStatuses
             AddUp(waiting, task.Queue, Times(1, task.Size.Requests));
         }
 
-        foreach (var pod in state.Reserving)
+        if (ReservedCapacity.TotalIn(state) is { } reserved)
         {
-            AddUp(used, pod.Queue.Node, Times(-1, pod.Class.Requests));
-            AddUp(waiting, pod.Queue.Node, Times(1, pod.Class.Requests));
+            AddUp(used, reserved.Queue, Times(-1, reserved.Requests));
+            AddUp(waiting, reserved.Queue, Times(1, reserved.Requests));
         }
 
         foreach (var one in state.Demanding)
@@ -69,7 +70,7 @@ internal static class QueueStatuses
             {
                 ["used"] = Quantities(state.Nodes, used[node]),
                 ["waiting"] = Quantities(state.Nodes, waiting.GetValueOrDefault(node, [])),
-                ["share"] = Percent(ShareOf(state, node)),
+                ["share"] = Percent(ReservedCapacity.ShareWithout(state, node)),
                 ["entitlement"] = Percent(tree.DominantShareOf(entitled.GetValueOrDefault(node, []))),
             };
             if (heldBack.TryGetValue(node, out var amounts)) status["heldBack"] = Quantities(state.Nodes, amounts);
@@ -82,31 +83,20 @@ internal static class QueueStatuses
         }
     }
 
-    /// <summary>Returns the dominant share of what a queue holds, without a reservation.</summary>
-    internal static double ShareOf(ClusterState state, QueueNode queue)
-    {
-        var usage = state.Queues.Tree.UsageOf(queue);
-        if (queue.Contains(state.Reserving.FirstOrDefault()?.Queue.Node))
-        {
-            foreach (var pod in state.Reserving) Add(usage, Times(-1, pod.Class.Requests));
-        }
-
-        return state.Queues.Tree.DominantShareOf(usage);
-    }
-
     /// <summary>Returns each queue's <see cref="Entitlement"/>, as far as it has pods that could use it.</summary>
     internal static Dictionary<QueueNode, Amounts> Entitlements(ClusterState state)
     {
         var tree = state.Queues.Tree;
         var entitlement = new Entitlement(tree);
         var frameworks = state.Demanding.ToLookup(one => state.Queues.Of(one.Name.Namespace!));
+        var reserved = ReservedCapacity.TotalIn(state);
         var entitled = new Dictionary<QueueNode, Amounts>();
         foreach (var queue in state.Queues.All)
         {
             if (queue.Node is not { } node) continue;
             var demand = tree.UsageOf(node).ToDictionary(one => one.Key, one => tree.RunningOf(node, one.Key));
-            var pending = queue.Waiting.Where(pod => WaitsForOtherQueues(state, pod))
-                .Concat(state.Reserving.Where(pod => pod.Queue == queue));
+            if (reserved?.Queue == node) Add(demand, Times(1, reserved.Requests));
+            var pending = queue.Waiting.Where(pod => WaitsForOtherQueues(state, pod));
             foreach (var (wanted, count) in pending.CountBy(pod => pod.Class))
             {
                 Add(demand, Times(count, wanted.Requests));

@@ -1,5 +1,6 @@
 using ControlPlane.Scheduler.Preemption;
 using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Status;
@@ -55,7 +56,7 @@ internal sealed class TurnMessages(ClusterState state)
             amounts[resource] = amounts.GetValueOrDefault(resource) + amount;
         }
 
-        return Math.Max(state.Queues.Tree.DominantShareOf(amounts), QueueStatuses.ShareOf(state, side));
+        return Math.Max(state.Queues.Tree.DominantShareOf(amounts), ReservedCapacity.ShareWithout(state, side));
     }
 
     // The requests of the pods that never finish.

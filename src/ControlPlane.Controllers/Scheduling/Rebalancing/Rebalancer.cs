@@ -85,8 +85,8 @@ internal sealed class Rebalancer(ControllerContext context)
 
         var replacement = replicas.FirstOrDefault(
             pod => ReplicaMove.ReplacedBy(pod.Pod.As<Pod>()) == moving.Metadata.Uid);
-        var isStuck = replacement is { IsReserving: true }
-            || (replacement is { NodeName: null } && !state.CanTry(replacement.Class, replacement.Queue));
+        var isStuck = replacement is { IsPending: true }
+            && (replacement.NodeName is not null || !state.CanTry(replacement.Class, replacement.Queue));
         return isStuck ? "its replacement found no free capacity" : null;
     }
 

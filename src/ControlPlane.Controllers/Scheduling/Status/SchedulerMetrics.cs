@@ -3,6 +3,7 @@ using System.Diagnostics.Metrics;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 using ControlPlane.Scheduling.Status;
 
@@ -51,7 +52,7 @@ internal sealed class SchedulerMetrics(TimeProvider time) : IDisposable
         var tree = state.Queues.Tree;
         var entitled = QueueStatuses.Entitlements(state);
         Samples[this] = new(pending,
-            tree.All.ToDictionary(node => node.Name, node => QueueStatuses.ShareOf(state, node)),
+            tree.All.ToDictionary(node => node.Name, node => ReservedCapacity.ShareWithout(state, node)),
             tree.All.ToDictionary(
                 node => node.Name, node => tree.DominantShareOf(entitled.GetValueOrDefault(node, []))));
     }

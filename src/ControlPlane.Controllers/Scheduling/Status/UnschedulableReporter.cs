@@ -8,6 +8,7 @@ using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 using ControlPlane.Scheduling.Status;
 
@@ -42,9 +43,8 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         var due = new List<(ScheduledPod Pod, PendingReason Reason)>();
         var obstacles = new ObstacleMessages(state);
         var fronts = new BacklogFronts(state);
-        var reserved = state.Gangs.All.SelectMany(gang => gang.Reserved).Union(state.Reserving);
         var pending = _line.Next(state, now, pod => IsDue(state, pod, now) || HasLostNomination(pod));
-        foreach (var pod in pending.Concat(reserved))
+        foreach (var pod in pending.Concat(ReservationReport.HoldersToExplain(state)))
         {
             if (due.Count == ReportsMax) break;
             // Its namespace is not in the cache yet.
@@ -84,7 +84,8 @@ internal sealed class UnschedulableReporter(ControllerContext context)
     private static bool IsDue(ClusterState state, ScheduledPod pod, TimeSpan now)
     {
         if (pod.Reported is null) return true;
-        var isCompleted = pod.ReportedCause == WaitCause.GangIncomplete && (pod.Unit.IsReady || pod.IsReserving);
+        var isCompleted = pod.ReportedCause == WaitCause.GangIncomplete
+            && (pod.NodeName is null ? pod.Unit.IsReady : pod.IsPending);
         var isStale = now - pod.ReportedAt >= Interval && pod.ReportedVersion != state.Version;
         return (isStale || isCompleted || pod.IsReportProvisional) && !state.Searches.AwaitsSearch(pod);
     }
@@ -101,7 +102,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
     private static bool HasNewCause(ClusterState state, ScheduledPod pod, PendingReason reason) =>
         pod.ReportedCause != reason.Cause && (pod.ReportedCause is not null || state.HasLevel8);
 
-    private static bool HasLostNomination(ScheduledPod pod) => (pod.NodeName is null || pod.IsReserving)
+    private static bool HasLostNomination(ScheduledPod pod) => pod.IsPending
         && pod.NominationClearedAt != pod.Pod.ResourceVersion
         && !string.IsNullOrEmpty(pod.Pod.As<Pod>().Status.NominatedNodeName);
 

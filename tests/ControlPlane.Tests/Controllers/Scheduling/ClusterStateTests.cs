@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
@@ -376,10 +377,10 @@ public sealed class ClusterStateTests
         foreach (var pod in _state.PodsOn("n").Where(pod => pod != whole)) _state.SetVictim(pod, true);
         // Repeated checks must not look like new capacity, or the loop would never become idle.
         var capacity = _state.Nodes.AvailabilityVersion;
-        Assert.Empty(_state.PromoteNominated());
+        Assert.Empty(HoldStarter.StartPods(_state));
         Assert.Equal(capacity, _state.Nodes.AvailabilityVersion);
         foreach (var pod in _state.PodsOn("n").Where(pod => pod.Pod.Name == "a").ToList()) _state.Apply(Given.Deleted(pod.Pod));
-        Assert.Same(whole, _state.PromoteNominated().Single());
+        Assert.Same(whole, HoldStarter.StartPods(_state).Single());
         Assert.NotEqual(whole.Gpus, _state.PodsOn("n").Single(pod => pod.Pod.Name == "b").Gpus);
     }
 
@@ -393,11 +394,11 @@ public sealed class ClusterStateTests
         _state.PodsOn("n").Single().IsVictim = true;
         var high = _state.Waiting.Single();
         _state.Nominate(high, _state.Nodes.RowOf("n"));
-        Assert.Empty(_state.PromoteNominated());
+        Assert.Empty(HoldStarter.StartPods(_state));
         Add(Given.Pod("small", Given.Requesting("1")));
         Assert.Empty(PlaceAll());
         _state.Apply(Given.Deleted(old));
-        Assert.Same(high, _state.PromoteNominated().Single());
+        Assert.Same(high, HoldStarter.StartPods(_state).Single());
         Assert.Equal((SchedulingPhase.Assumed, 0), (high.Phase, FreeCpu("n")));
     }
 
@@ -410,12 +411,12 @@ public sealed class ClusterStateTests
         PlaceAll();
         var high = _state.Waiting.Single();
         _state.Nominate(high, _state.Nodes.RowOf("n"));
-        Assert.Empty(_state.PromoteNominated());
+        Assert.Empty(HoldStarter.StartPods(_state));
         Assert.Equal(SchedulingPhase.Waiting, high.Phase);
         _state.PodsOn("n").Single().IsVictim = true;
         _state.Nominate(high, _state.Nodes.RowOf("n"));
         _state.Apply(Given.Deleted(node));
-        Assert.Empty(_state.PromoteNominated());
+        Assert.Empty(HoldStarter.StartPods(_state));
         Assert.Equal(SchedulingPhase.Waiting, high.Phase);
     }
 

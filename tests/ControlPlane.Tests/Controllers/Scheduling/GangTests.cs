@@ -1,4 +1,5 @@
 using ControlPlane.Api.Resources;
+using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.Preemption;
 using ControlPlane.Scheduling.State;
 using ControlPlane.Scheduling.Status;
@@ -12,7 +13,7 @@ public sealed class GangTests
 
     public GangTests()
     {
-        _reservation = new();
+        _reservation = new(_state);
         Add(Given.Namespace("ns"));
     }
 
@@ -58,13 +59,13 @@ public sealed class GangTests
         Assert.True(UpdateReservation());
         Assert.False(UpdateReservation());
         _state.Apply(Given.Deleted(first));
-        Assert.Empty(_state.PromoteReserved());
+        Assert.Empty(HoldStarter.StartPods(_state));
         // One core of the first node is available for backfill. The others are reserved.
         Add(Given.Pod("small", Given.Requesting("1")));
         Add(Given.Pod("other", Given.Requesting("1")));
         Assert.Equal("other", PlaceAll());
         _state.Apply(Given.Deleted(second));
-        Assert.Equal(["g-0", "g-1"], _state.PromoteReserved().Select(pod => pod.Pod.Name));
+        Assert.Equal(["g-0", "g-1"], HoldStarter.StartPods(_state).Select(pod => pod.Pod.Name));
     }
 
     [Fact]
@@ -124,7 +125,7 @@ public sealed class GangTests
         Add(Given.Pod("high", Given.Requesting("3", "'priority':1")));
         Assert.Equal("", PlaceAll());
         Assert.Empty(Assert.Single(new VictimSelector().Choose(_state)).Victims);
-        Assert.Equal(["high"], _state.PromoteNominated().Select(pod => pod.Pod.Name));
+        Assert.Equal(["high"], HoldStarter.StartPods(_state).Select(pod => pod.Pod.Name));
     }
 
     /// <summary>
@@ -162,7 +163,7 @@ public sealed class GangTests
         }
 
         for (var left = 0; running.Count > 0 || _state.Waiting.Any()
-            || _state.Gangs.All.Any(gang => gang.Reserved.Count > 0);)
+            || _state.Gangs.All.Any(gang => gang.Held.Count > 0);)
         {
             Assert.True(++left < 1_000, $"seed {seed}: {string.Join(' ', _state.Waiting.Select(pod => pod.Pod.Name))} wait");
             if (running.Count > 0) FinishRandomPod(running, random);
@@ -202,15 +203,15 @@ public sealed class GangTests
         {
             new Random(seed).Shuffle(items);
             var state = new ClusterState();
-            var shim = new CapacityReservation();
+            var reservation = new CapacityReservation(state);
             var running = new List<ScheduledPod>();
             foreach (var item in items.Prepend(Given.Namespace("ns")))
             {
                 state.Apply(Given.Added(item));
                 state.Refresh();
-                running.AddRange(state.PromoteReserved());
+                running.AddRange(HoldStarter.StartPods(state));
                 while (state.Place(1000) is { } placed) running.AddRange(placed);
-                shim.Update(state);
+                reservation.Update();
                 Assert.True(running.Count is 0 or 5, $"seed {seed}: {running.Count} of 5 pods run");
             }
 
@@ -291,7 +292,7 @@ public sealed class GangTests
         _state.Refresh();
         do
         {
-            running.AddRange(_state.PromoteReserved());
+            running.AddRange(HoldStarter.StartPods(_state));
             while (_state.Place(1000) is { } placed) running.AddRange(placed);
         }
         while (UpdateReservation());
@@ -304,9 +305,9 @@ public sealed class GangTests
         _state.Apply(Given.Deleted(pod.Pod));
     }
 
-    private bool UpdateReservation() => _reservation.Update(_state);
+    private bool UpdateReservation() => _reservation.Update();
 
-    private int ReservedCount(string gang) => _state.Gangs.All.Single(one => one.Name == gang).Reserved.Count;
+    private int ReservedCount(string gang) => _state.Gangs.All.Single(one => one.Name == gang).Held.Count;
 
     private void AddGang(string name, int minCount, int podCount, int cpu = 1, int age = 0)
     {

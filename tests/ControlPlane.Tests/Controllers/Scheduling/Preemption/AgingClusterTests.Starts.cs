@@ -4,11 +4,14 @@ namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 public sealed partial class AgingClusterTests
 {
     [Theory]
-    [InlineData(0, 1)]
-    [InlineData(2, 3, Explicit = true, Traits = ["Speed", "Slow"])]
-    public Task A_gang_starts_although_its_queue_has_a_guarantee_and_a_backlog(int first, int count) =>
+    [InlineData(0, 1, 0)]
+    [InlineData(1, 5, 0, Explicit = true, Traits = ["Speed", "Slow"])]
+    [InlineData(0, 6, 20, Explicit = true, Traits = ["Speed", "Slow"])]
+    public Task A_gang_starts_although_its_queue_has_a_guarantee_and_a_backlog(
+        int first, int count, int stepsPerElection) =>
         ForSeedsAsync(first, count, async (backlogs, number) =>
         {
+            backlogs.StepsPerElection = stepsPerElection;
             var cluster = backlogs.Cluster;
             var duration = TimeSpan.FromMinutes(2);
             cluster.Enable("lasting-reservations");

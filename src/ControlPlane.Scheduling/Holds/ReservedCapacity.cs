@@ -1,11 +1,49 @@
 using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.State;
 
-namespace ControlPlane.Scheduling.State;
+namespace ControlPlane.Scheduling.Holds;
 
-/// <summary>Measures how far the current reservation is from starting.</summary>
+/// <summary>Measures the current reservation, and what it means for its queue and for other pods.</summary>
 internal static class ReservedCapacity
 {
+    /// <summary>Returns what is reserved and for which queue. Null if nothing is, or that queue is gone.</summary>
+    public static Reservation? TotalIn(ClusterState state) =>
+        state.Reserving.FirstOrDefault()?.Queue.Node is { } queue
+            ? new Reservation(queue, ScheduledPod.RequestsOf(state.Reserving)) : null;
+
+    /// <summary>Returns the one pod that stands for the reservation in a queue's line, or none.</summary>
+    public static IEnumerable<ScheduledPod> LeaderIn(ClusterState state, PodQueue queue) =>
+        state.Reserving.Take(1).Where(pod => pod.Queue == queue);
+
+    /// <summary>Returns the dominant share of what a queue holds, without a reservation.</summary>
+    public static double ShareWithout(ClusterState state, QueueNode queue)
+    {
+        var usage = state.Queues.Tree.UsageOf(queue);
+        if (queue.Contains(state.Reserving.FirstOrDefault()?.Queue.Node))
+        {
+            foreach (var (resource, amount) in state.Reserving.SelectMany(pod => pod.Class.Requests))
+            {
+                usage[resource] = usage.GetValueOrDefault(resource) - amount;
+            }
+        }
+
+        return state.Queues.Tree.DominantShareOf(usage);
+    }
+
+    /// <summary>Credits the holder's queue for what other pods still run on. It pays for what it keeps idle.</summary>
+    /// <param name="weight">The weight in the average of the time since the last sample.</param>
+    public static void RefundUncollected(ClusterState state, double weight)
+    {
+        if (state.Reserving.FirstOrDefault()?.Queue.Node is not { } queue) return;
+        foreach (var (resource, amount) in UncollectedIn(state))
+        {
+            state.Queues.Tree.Past.Refund(queue, resource, (double)amount * weight);
+        }
+    }
+
     /// <summary>
     /// Returns what it lacks on its nodes and under limits, as a sum of shares. It falls whenever a pod that is in the
     /// way finishes.
@@ -16,7 +54,7 @@ internal static class ReservedCapacity
         var missing = UncollectedIn(state);
         if (state.Reserving.FirstOrDefault()?.Queue.Node is { } own)
         {
-            var requested = PodClass.TotalOf(state.Reserving.Select(pod => pod.Class));
+            var requested = ScheduledPod.RequestsOf(state.Reserving);
             foreach (var (_, resource, excess) in tree.ExcessOf(own, requested))
             {
                 // The queue's usage already includes the reservation.
@@ -32,6 +70,7 @@ internal static class ReservedCapacity
     /// <summary>Returns whether such a pod would fit on a node if nothing were reserved there.</summary>
     public static bool Blocks(ClusterState state, ScheduledPod pod)
     {
+        if (state.Reserving.Count == 0) return false;
         var nodes = state.Nodes;
         return state.Reserving.GroupBy(holder => nodes.RowOf(holder.NodeName!)).Any(reserved => reserved.Key >= 0
             && pod.Class.IsAdmittedBy(nodes, reserved.Key) && pod.Class.Requests.All(request =>

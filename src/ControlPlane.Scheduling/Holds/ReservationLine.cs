@@ -2,9 +2,8 @@ using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 using ControlPlane.Scheduling.State;
-using ControlPlane.Scheduling.Status;
 
-namespace ControlPlane.Scheduling.Preemption;
+namespace ControlPlane.Scheduling.Holds;
 
 /// <summary>Decides which gangs and pods may reserve, and in which order. Valid until the state changes.</summary>
 /// <remarks>A reservation precedes every round, so it must wait for its queue's turn like any other start.</remarks>
@@ -55,7 +54,7 @@ internal sealed class ReservationLine(ClusterState state)
         if (state.Features.HasLastingReservations && queue.LastPlacement is not null) later.Add(queue);
         if (later.Count == 0) return [];
         return queue.Waiting.Where(pod => !pod.Unit.IsGang).DistinctBy(pod => (pod.Class, pod.Submitter))
-            .Where(pod => state.Promotion.FindHold(pod) is null)
+            .Where(pod => state.Promotion.FindBlockingNode(pod) is null)
             .Where(pod => later.Exists(other => HasOvertaken(other.LastPlacement!.Value, pod)));
     }
 
@@ -68,8 +67,8 @@ internal sealed class ReservationLine(ClusterState state)
         if (queue == other) return true;
         if (queue.Node!.Tier != other.Node!.Tier) return queue.Node.Tier < other.Node.Tier;
         var (ownSide, otherSide) = queue.Node.SidesWith(other.Node);
-        return QueueStatuses.ShareOf(state, ownSide) / ownSide.Settings.Weight
-            < QueueStatuses.ShareOf(state, otherSide) / otherSide.Settings.Weight;
+        return ReservedCapacity.ShareWithout(state, ownSide) / ownSide.Settings.Weight
+            < ReservedCapacity.ShareWithout(state, otherSide) / otherSide.Settings.Weight;
     }
 
     /// <summary>Returns whether a placement took a part of what a pod or its gang needs, and was not due.</summary>

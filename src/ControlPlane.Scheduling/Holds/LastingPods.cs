@@ -4,7 +4,7 @@ using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 using ControlPlane.Scheduling.State;
 
-namespace ControlPlane.Scheduling.Preemption;
+namespace ControlPlane.Scheduling.Holds;
 
 /// <summary>
 /// The pods that a reservation must not wait for, because its nodes could stay idle for good. Valid until the state

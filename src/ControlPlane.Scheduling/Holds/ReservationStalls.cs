@@ -1,7 +1,7 @@
 using ControlPlane.Scheduler.Rounds;
 using ControlPlane.Scheduling.State;
 
-namespace ControlPlane.Scheduling.Preemption;
+namespace ControlPlane.Scheduling.Holds;
 
 /// <summary>What the earlier reservations of a pod or gang have shown.</summary>
 /// <param name="Timeout">How long its next reservation may go without progress.</param>

@@ -1,8 +1,12 @@
+using System.Collections.Immutable;
+using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Gangs;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.Holds;
+using ControlPlane.Scheduling.State;
 
-namespace ControlPlane.Scheduling.State;
+namespace ControlPlane.Scheduling.Usage;
 
 /// <summary>Finds the queues that a turn would help. Only those may save up turns.</summary>
 internal sealed class WaitingQueues
@@ -22,7 +26,7 @@ internal sealed class WaitingQueues
 
     private HashSet<(QueueNode Queue, int Resource)> Find()
     {
-        foreach (var pod in _state.Reserving) Add(pod.Queue.Node, pod.Class);
+        if (ReservedCapacity.TotalIn(_state) is { } reserved) Add(reserved.Queue, reserved.Requests);
         foreach (var queue in _state.Queues.All)
         {
             var classes = queue.Waiting.Where(pod => !pod.Unit.IsGang).Select(pod => pod.Class);
@@ -42,7 +46,8 @@ internal sealed class WaitingQueues
     {
         if (queue is null || Has(queue, wanted)) return;
         if (_state.Queues.Tree.FindExceededLimit(queue, wanted.Requests) is not null) return;
-        if (_services.LeavesCapacityFor(wanted) && wanted.SatisfiesRulesSomewhere(_state.Nodes)) Add(queue, wanted);
+        if (!_services.LeavesCapacityFor(wanted) || !wanted.SatisfiesRulesSomewhere(_state.Nodes)) return;
+        Add(queue, wanted.Requests);
     }
 
     private void AddIfPossible(Gang gang)
@@ -54,15 +59,15 @@ internal sealed class WaitingQueues
         var places = GangReservationPlanner.Choose(_state.Nodes, classes, shape, _services.On);
         var required = places.Select(place => classes[place.Pod]).ToList();
         if (_state.Queues.Tree.FindExceededLimit(queue, PodClass.TotalOf(required)) is not null) return;
-        foreach (var wanted in required) Add(queue, wanted);
+        foreach (var wanted in required) Add(queue, wanted.Requests);
     }
 
     private bool Has(QueueNode queue, PodClass wanted) =>
         wanted.Requests.All(request => request.Amount == 0 || _waiting.Contains((queue, request.Resource)));
 
-    private void Add(QueueNode? queue, PodClass wanted)
+    private void Add(QueueNode queue, ImmutableArray<ResourceAmount> requests)
     {
-        foreach (var (resource, amount) in wanted.Requests)
+        foreach (var (resource, amount) in requests)
         {
             var node = amount > 0 ? queue : null;
             while (node is not null && _waiting.Add((node, resource))) node = node.Parent;

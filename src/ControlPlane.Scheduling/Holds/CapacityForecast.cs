@@ -1,8 +1,9 @@
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.State;
 
-namespace ControlPlane.Scheduling.State;
+namespace ControlPlane.Scheduling.Holds;
 
 /// <summary>Computes by when time limits free capacity. Valid until a pod starts or exits.</summary>
 internal sealed class CapacityForecast(ClusterState state)
@@ -83,7 +84,7 @@ internal sealed class CapacityForecast(ClusterState state)
     private DateTimeOffset WithinLimitsBy(QueueNode queue)
     {
         var time = Already;
-        var requested = PodClass.TotalOf(state.Reserving.Select(pod => pod.Class));
+        var requested = ScheduledPod.RequestsOf(state.Reserving);
         foreach (var (limited, resource, excess) in state.Queues.Tree.ExcessOf(queue, requested))
         {
             // The queue's usage already includes the reservation.

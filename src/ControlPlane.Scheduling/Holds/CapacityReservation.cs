@@ -3,14 +3,14 @@ using ControlPlane.Scheduler.Gangs;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduling.State;
 
-namespace ControlPlane.Scheduling.Preemption;
+namespace ControlPlane.Scheduling.Holds;
 
 /// <summary>
 /// Reserves capacity for a gang or a large pod that can neither start nor preempt, so that smaller pods cannot starve
 /// it. They can still backfill, and whatever could preempt it if it ran can take the reserved capacity.
 /// </summary>
 /// <remarks>There is only one reservation at a time, because two could deadlock.</remarks>
-internal sealed class CapacityReservation
+internal sealed class CapacityReservation(ClusterState state)
 {
     /// <summary>
     /// After this time the reservation is released, so that another gang gets a turn and idle capacity is used. A
@@ -29,9 +29,11 @@ internal sealed class CapacityReservation
     // The sequence number of the last reservation that ended without expiring. Earlier ones no longer cost a place.
     private long _forgivenSequence;
 
+    public HoldGuests Guests { get; } = new(state);
+
     /// <summary>Starts, hands over or ends the reservation.</summary>
     /// <returns>Whether anything changed.</returns>
-    public bool Update(ClusterState state)
+    public bool Update()
     {
         var holder = state.Reserving.FirstOrDefault();
         if (holder is null)
@@ -40,24 +42,24 @@ internal sealed class CapacityReservation
             _attempt = null;
             _stalls.Trim(state);
         }
-        else if (_attempt is not { } attempt || HasExpired(state, attempt))
+        else if (_attempt is not { } attempt || HasExpired(attempt))
         {
-            Expire(state);
+            Expire();
             return true;
         }
 
         if (!state.SearchVersion.Equals(_failedAt)) _failed.Clear();
         _failedAt = state.SearchVersion;
-        if (holder is not null && TryMove(state, holder, _attempt!)) return true;
+        if (holder is not null && TryMove(holder, _attempt!)) return true;
         var line = new ReservationLine(state);
         var candidates = line.Candidates(pod => !_failed.Contains(SearchLog.KeyOf(pod))
-            && (holder is null || TakesOver(state, pod, holder) || Interrupts(state, pod, holder)));
+            && (holder is null || TakesOver(pod, holder) || Interrupts(pod, holder)));
         var lastingPods = new Dictionary<(bool IsForGang, long? OutlastedAt), LastingPods>();
         foreach (var pod in line.InOrder(candidates, PlaceOf))
         {
             if (!_failed.Add(SearchLog.KeyOf(pod))) continue;
-            if (!TryReserveInstead(state, pod, LastingPodsFor(pod, ReservationStalls.KeyOf(pod)))) continue;
-            StartAttempt(state, pod, state.Usage.Now);
+            if (!TryReserveInstead(pod, LastingPodsFor(pod, ReservationStalls.KeyOf(pod)))) continue;
+            StartAttempt(pod, state.Usage.Now);
             return true;
         }
 
@@ -73,19 +75,19 @@ internal sealed class CapacityReservation
     }
 
     /// <summary>Adopts the previous leader's reservation, before a round gives away what it has collected.</summary>
-    public void Restore(ClusterState state)
+    public void Restore()
     {
         if (state.History.StoredReservation is not var (uid, since)) return;
         if (state.Waiting.FirstOrDefault(pod => pod.Pod.Uid == uid) is not { Queue.Node: not null } holder) return;
         var unit = holder.Unit;
-        if (!unit.IsReady || !TryReserve(state, holder, new LastingPods(state, unit.IsGang, outlastedAt: null))) return;
-        StartAttempt(state, holder, since);
+        if (!unit.IsReady || !TryReserve(holder, new LastingPods(state, unit.IsGang, outlastedAt: null))) return;
+        StartAttempt(holder, since);
 
         // The last pod in its way may have exited during the election.
         unit.Gang?.ClearUnschedulable();
     }
 
-    private void StartAttempt(ClusterState state, ScheduledPod pod, DateTimeOffset since)
+    private void StartAttempt(ScheduledPod pod, DateTimeOffset since)
     {
         _attempt = new(ReservationStalls.KeyOf(pod), state.LastAssignedAt)
         {
@@ -93,25 +95,25 @@ internal sealed class CapacityReservation
             LeastMissing = ReservedCapacity.MissingShareIn(state),
         };
         state.History.ReservedSince = since;
-        state.Guests.OnReserved(isMove: false);
+        Guests.OnReserved(isMove: false);
         pod.LastReservation = ++_sequence;
         pod.Unit.Gang?.LastReservation = _sequence;
     }
 
     /// <summary>Moves the reservation away from the replacements that have started on its nodes.</summary>
-    private bool TryMove(ClusterState state, ScheduledPod holder, Attempt attempt)
+    private bool TryMove(ScheduledPod holder, Attempt attempt)
     {
-        if (!state.Guests.BlockHolder || !_failed.Add(attempt.Key)) return false;
+        if (!Guests.BlockHolder || !_failed.Add(attempt.Key)) return false;
         var lasting = new LastingPods(state, isForGang: false, _stalls.Of(attempt.Key).OutlastedAt);
-        if (!TryReserveInstead(state, holder, lasting)) return false;
-        state.Guests.OnReserved(isMove: true);
+        if (!TryReserveInstead(holder, lasting)) return false;
+        Guests.OnReserved(isMove: true);
         attempt.LeastMissing = ReservedCapacity.MissingShareIn(state);
         holder.Unit.Gang?.ClearUnschedulable();
         return true;
     }
 
     // Also notes any progress.
-    private bool HasExpired(ClusterState state, Attempt attempt)
+    private bool HasExpired(Attempt attempt)
     {
         var isLasting = state.Features.HasLastingReservations;
         if (!isLasting) return state.Uptime - attempt.ProgressAt >= ReservationTimeout;
@@ -128,7 +130,7 @@ internal sealed class CapacityReservation
         return state.Uptime - attempt.ProgressAt >= _stalls.Of(attempt.Key).Timeout;
     }
 
-    private void Expire(ClusterState state)
+    private void Expire()
     {
         if (state.Features.HasLastingReservations && _attempt is { } attempt)
         {
@@ -136,14 +138,14 @@ internal sealed class CapacityReservation
         }
 
         _attempt = null;
-        state.ReleaseReservation();
+        new PodHold(state, [.. state.Reserving]).Release();
     }
 
     /// <summary>
     /// Returns whether a pod of another queue replaces a reservation that has gone without progress for the first
     /// timeout. One that has stalled as often does not, or two would interrupt each other before either could start.
     /// </summary>
-    private bool Interrupts(ClusterState state, ScheduledPod pod, ScheduledPod holder)
+    private bool Interrupts(ScheduledPod pod, ScheduledPod holder)
     {
         if (_attempt is not { } attempt || state.Uptime - attempt.ProgressAt < ReservationTimeout) return false;
         if (pod.Queue == holder.Queue || pod.Queue.Node!.Tier > holder.Queue.Node?.Tier) return false;
@@ -154,39 +156,39 @@ internal sealed class CapacityReservation
     private long PlaceOf(ScheduledPod pod) => Math.Max(_forgivenSequence, pod.Unit.LastReservation);
 
     /// <summary>Returns whether a newcomer need not wait for its turn, by its priority, guarantee or tier.</summary>
-    private static bool TakesOver(ClusterState state, ScheduledPod pod, ScheduledPod holder)
+    private bool TakesOver(ScheduledPod pod, ScheduledPod holder)
     {
         if (pod.Unit.LastReservation > 0) return false;
         if (pod.Queue == holder.Queue) return pod.Priority > holder.Priority;
         if (holder.Queue.Node is not { } other) return true;
         var tree = state.Queues.Tree;
         var own = pod.Queue.Node!;
-        if (tree.FindGuarantee(other, PreemptionPass.RequestsOf(state.Reserving))?.Contains(own) == false) return false;
+        if (tree.FindGuarantee(other, ScheduledPod.RequestsOf(state.Reserving))?.Contains(own) == false) return false;
         if (own.Tier < other.Tier) return true;
         if (own.NearestGuaranteed is null) return false;
-        var requests = PreemptionPass.RequestsOf(pod.Unit.InitialPods(state.Nodes)?.Pods ?? []);
+        var requests = ScheduledPod.RequestsOf(pod.Unit.InitialPods(state.Nodes)?.Pods ?? []);
         return tree.FindGuarantee(own, requests)?.Contains(other) == false;
     }
 
     /// <summary>Replaces the current reservation, or leaves it as it is.</summary>
-    private static bool TryReserveInstead(ClusterState state, ScheduledPod first, LastingPods lasting)
+    private bool TryReserveInstead(ScheduledPod first, LastingPods lasting)
     {
         var trial = new Trial(state);
-        trial.Lift(state.Reserving);
-        var isReserved = TryReserve(state, first, lasting);
+        PodHold.Lift(state, trial, state.Reserving);
+        var isReserved = TryReserve(first, lasting);
         if (isReserved) trial.Commit();
         else trial.Discard();
         return isReserved;
     }
 
-    private static bool TryReserve(ClusterState state, ScheduledPod first, LastingPods lasting)
+    private bool TryReserve(ScheduledPod first, LastingPods lasting)
     {
         if (first.Unit.InitialPods(state.Nodes) is not var (pods, shape)) return false;
         var classes = pods.ConvertAll(pod => pod.Class);
         var places = GangReservationPlanner.Choose(
             state.Nodes, classes, shape, lasting.On, lasting.PodsOn, new CapacityForecast(state).RankOf);
         if (places.IsEmpty) return false;
-        var requested = PreemptionPass.RequestsOf(places.Select(place => pods[place.Pod]));
+        var requested = ScheduledPod.RequestsOf(places.Select(place => pods[place.Pod]));
         for (var queue = first.Queue.Node; queue is not null; queue = queue.Parent)
         {
             foreach (var (resource, limit) in queue.Settings.Limit)

@@ -1,8 +1,9 @@
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Scheduling.State;
 
-namespace ControlPlane.Scheduling.State;
+namespace ControlPlane.Scheduling.Holds;
 
 /// <summary>What a nominated pod or task has allocated on a known node, and its victims may still occupy.</summary>
 /// <param name="isReserving">See <see cref="ScheduledPod.IsReserving"/>. Others ignore the reservation.</param>
@@ -35,10 +36,10 @@ internal readonly struct NominatedCapacity(
             var tree = state.Queues.Tree;
             var limited = queue is null ? null : tree.FindOverLimit(queue, size.Requests);
             if (limited is null || isReserving) return limited;
-            var reserving = state.Reserving.Where(pod => pod.Queue.Node is not null).ToList();
-            foreach (var pod in reserving) tree.Release(pod.Queue.Node!, pod.Class.Requests);
+            var trial = new Trial(state);
+            foreach (var pod in state.Reserving) trial.Uncharge(pod);
             limited = tree.FindOverLimit(queue!, size.Requests);
-            foreach (var pod in reserving) tree.Allocate(pod.Queue.Node!, pod.Class.Requests);
+            trial.Discard();
             return limited;
         }
     }

@@ -1,9 +1,10 @@
 using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduling.State;
 
-namespace ControlPlane.Scheduling.State;
+namespace ControlPlane.Scheduling.Holds;
 
-/// <summary>Places the pods that may use reserved capacity although they could not preempt its holder.</summary>
-internal sealed class ReservationGuests(ClusterState state, RoundPlacer placer)
+/// <summary>Places the pods that may use held capacity although they could not preempt its owner.</summary>
+internal sealed class HoldGuests(ClusterState state)
 {
     // A move loses what the reservation has collected on a node, so endless rollouts would starve its holder.
     private const int MovesMax = 2;
@@ -24,6 +25,19 @@ internal sealed class ReservationGuests(ClusterState state, RoundPlacer placer)
         _replacements.Clear();
     }
 
+    /// <summary>Lets a StatefulSet's new pod choose first, once its predecessor's capacity is freed.</summary>
+    /// <returns>Null if none was placed.</returns>
+    public List<ScheduledPod>? PlaceSuccessor(int placementsMax)
+    {
+        while (state.Vacated.FreeForSuccessor() is { } successor)
+        {
+            if (state.Placer.PlaceOnly([successor], 1) is [_] placed) return placed;
+            if (PlaceReplacements(placementsMax) is { } onReserved) return onReserved;
+        }
+
+        return null;
+    }
+
     /// <summary>Places replacements, on unreserved capacity if they fit there. Call it before a round.</summary>
     /// <returns>Null if none was placed.</returns>
     public List<ScheduledPod>? PlaceReplacements(int placementsMax)
@@ -31,7 +45,7 @@ internal sealed class ReservationGuests(ClusterState state, RoundPlacer placer)
         if (state.Reserving.Count == 0 || _replacementsTriedAt == state.Version) return null;
         var services = new RunningServices(state);
         var pods = state.Waiting.Where(pod => services.IsReplacement(pod) && IsSingle(pod)).ToList();
-        if (placer.PlaceOnly(pods, placementsMax) is [_, ..] unreserved) return unreserved;
+        if (state.Placer.PlaceOnly(pods, placementsMax) is [_, ..] unreserved) return unreserved;
 
         if (_moveCount >= MovesMax) pods.RemoveAll(pod => !RunningServices.IsDaemon(pod) && !services.IsDown(pod));
         var placed = PlaceOnReserved(pods, placementsMax);
@@ -47,7 +61,7 @@ internal sealed class ReservationGuests(ClusterState state, RoundPlacer placer)
     {
         if (state.Reserving.Count == 0 || _backfillTriedAt == state.Version) return null;
         if (new CapacityForecast(state).StartOfHolder() is not { } start) return null;
-        var pods = state.Waiting.Where(pod => TimeLimits.EndOf(pod, state.Usage.Now) <= start && IsSingle(pod));
+        var pods = state.Waiting.Where(pod => MayBackfill(pod, start) && IsSingle(pod));
         var placed = PlaceOnReserved([.. pods], placementsMax);
         if (placed is null) _backfillTriedAt = state.Version;
         return placed;
@@ -55,14 +69,17 @@ internal sealed class ReservationGuests(ClusterState state, RoundPlacer placer)
 
     private static bool IsSingle(ScheduledPod pod) => !pod.Unit.IsGang && pod.Queue.Node is not null;
 
+    private bool MayBackfill(ScheduledPod pod, DateTimeOffset holderStart) =>
+        TimeLimits.EndOf(pod, state.Usage.Now) <= holderStart;
+
     private List<ScheduledPod>? PlaceOnReserved(List<ScheduledPod> pods, int placementsMax)
     {
         var blocked = pods.DistinctBy(pod => (pod.Queue, pod.Class)).Where(MayBeBlocked)
             .Select(pod => pod.Class).ToHashSet();
         if (blocked.Count == 0) return null;
         var trial = new Trial(state);
-        trial.Lift(state.Reserving);
-        var placed = placer.PlaceOnly(pods.FindAll(pod => blocked.Contains(pod.Class)), placementsMax);
+        PodHold.Lift(state, trial, state.Reserving);
+        var placed = state.Placer.PlaceOnly(pods.FindAll(pod => blocked.Contains(pod.Class)), placementsMax);
         trial.Discard();
 
         // Their marks refer to a version of the table that has been undone, and whose number will be used again.
