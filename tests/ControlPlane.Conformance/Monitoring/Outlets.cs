@@ -39,7 +39,8 @@ internal sealed class Outlets(string directory, string kubeconfig) : IDisposable
 
     public void Dispose() => _browser.Dispose();
 
-    private async Task<List<JsonObject>> ReadHubAsync()
+    /// <summary>Reads the first item of the hub's stream of problems, and disconnects.</summary>
+    public async Task<List<JsonObject>> ReadHubAsync()
     {
         var config = KubeConfig.Load(Path.Combine(directory, kubeconfig)).Resolve(null);
         var url = new Uri(config.Servers[0], "/hubs/watch");

@@ -148,6 +148,17 @@ internal sealed class VisitedHost : IAsyncDisposable
     /// <summary>Sets the wall clock of its server and agent, relative to the true time.</summary>
     public void SetClock(TimeSpan offset) => _faults.JumpClock(offset);
 
+    /// <inheritdoc cref="FaultPage.LeakDescriptors"/>
+    public void LeakDescriptors() => _faults.LeakDescriptors();
+
+    /// <summary>Runs a script in its mount, network and PID namespaces, and returns the output.</summary>
+    public Task<string> InsideAsync(string script)
+    {
+        var spaces = $"/proc/{_init!.Id}/ns";
+        return RunAsync("nsenter",
+            $"--mount={spaces}/mnt", $"--net={spaces}/net", $"--pid={spaces}/pid_for_children", "sh", "-ec", script);
+    }
+
     /// <summary>Creates a socket in its network namespace.</summary>
     public async Task<Socket> NewSocketAsync()
     {
@@ -204,18 +215,12 @@ internal sealed class VisitedHost : IAsyncDisposable
         _isDiskShutDown = false;
     }
 
-    private Task InsideAsync(string script)
-    {
-        var spaces = $"/proc/{_init!.Id}/ns";
-        return RunAsync("nsenter",
-            $"--mount={spaces}/mnt", $"--net={spaces}/net", $"--pid={spaces}/pid_for_children", "sh", "-ec", script);
-    }
+    private Task<string> ShellAsync(string script) => RunAsync("sh", "-ec", script);
 
-    private Task ShellAsync(string script) => RunAsync("sh", "-ec", script);
-
-    private async Task RunAsync(string program, params string[] arguments)
+    private async Task<string> RunAsync(string program, params string[] arguments)
     {
         var result = await BinaryProcess.RunAsync(program, _directory, null, arguments);
         Assert.True(result.ExitCode == 0, $"{Name}: {arguments[^1]}: {result}");
+        return result.Output;
     }
 }

@@ -26,6 +26,9 @@ public sealed class WritingApp : IAsyncDisposable
 
     internal string Address => $"{Cluster.Network}.100";
 
+    /// <summary>The flags with which <c>deploy</c> finds the image of <c>orders.py</c>.</summary>
+    internal string[] ImageFlags { get; private set; } = [];
+
     /// <summary>The hosts whose kernel has the floating address.</summary>
     internal List<VisitedHost> Holders => Cluster.Hosts.FindAll(host => host.HasAddress(Address));
 
@@ -139,6 +142,7 @@ public sealed class WritingApp : IAsyncDisposable
         await Cluster.Api.PatchAsync("/api/v1/namespaces/kube-system/configmaps/controlplane-features",
             $"data: {{floating-address: {Address}}}");
         var mirror = await ServeImagesAsync(patroni);
+        ImageFlags = ["--image", "orders:1", "--registries", $"docker.io=http://{mirror}"];
         Directory.CreateDirectory(Cluster.Scratch["orders"]);
         File.WriteAllText(Cluster.Scratch["orders/Procfile"], """
             release: python3 /orders.py migrate
@@ -149,8 +153,7 @@ public sealed class WritingApp : IAsyncDisposable
             databases: {postgres: {version: 17, replicas: 3, image: 'patroni:17'}}
             """);
         foreach (var host in Cluster.Hosts) host.Limits.LimitCpu(1);
-        var advice = await Cluster.RunAsync(
-            "deploy", "orders", "--image", "orders:1", "--host", Host, "--registries", $"docker.io=http://{mirror}");
+        var advice = await Cluster.RunAsync(["deploy", "orders", "--host", Host, .. ImageFlags]);
         foreach (var host in Cluster.Hosts) host.Limits.LimitCpu(VisitedCluster.HostCores);
         Assert.Contains($"The name must resolve to {Address}.", advice);
     }

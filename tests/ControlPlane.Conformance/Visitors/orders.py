@@ -1,4 +1,7 @@
-"""GET / needs no database, and POST /N inserts row N. Like most apps, it has a pool and sets no timeouts."""
+"""GET / needs no database, and POST /N inserts row N. Like most apps, it has a pool and sets no timeouts.
+
+With a volume at /uploads, PUT /uploads/NAME stores a file, and GET /uploads/NAME returns it.
+"""
 import os
 import queue
 import signal
@@ -63,6 +66,22 @@ class Handler(BaseHTTPRequestHandler):
     wbufsize = -1
 
     def do_GET(self):
+        if not self.path.startswith("/uploads/"):
+            self.respond(200, b"open\n")
+        elif os.path.exists(self.path):
+            with open(self.path, "rb") as file:
+                self.respond(200, file.read())
+        else:
+            self.respond(404, b"")
+
+    def do_PUT(self):
+        with open(self.path, "wb") as file:
+            file.write(self.rfile.read(int(self.headers["Content-Length"])))
+            file.flush()
+            os.fsync(file.fileno())
+        directory = os.open("/uploads", os.O_RDONLY)
+        os.fsync(directory)
+        os.close(directory)
         self.respond(200, b"open\n")
 
     def do_POST(self):

@@ -35,6 +35,9 @@ internal sealed class FaultPage : IDisposable
 
     public void JumpClock(TimeSpan offset) => _page.Write(24, (long)offset.TotalNanoseconds);
 
+    /// <summary>Makes an agent leak one descriptor for each new pod. <see cref="Heal"/> does not stop it.</summary>
+    public void LeakDescriptors() => _page.Write(40, 1L);
+
     public void Heal()
     {
         for (var at = 0; at < 32; at += 8) _page.Write(at, 0L);

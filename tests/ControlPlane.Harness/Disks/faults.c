@@ -1,8 +1,8 @@
 /* Injects disk and clock faults into an unmodified process. This library is loaded with LD_PRELOAD
 * and controlled through one page of shared memory. The driver writes the page; every call reads it.
  *
- * Page: five 64-bit integers: sync delay in microseconds, errno for syncs, errno for writes that need new blocks, offset of the wall clock in
- * nanoseconds, number of syncs seen (written here). 0 means no fault. */
+ * Page: six 64-bit integers: sync delay in microseconds, errno for syncs, errno for writes that need new blocks, offset of the wall clock in
+ * nanoseconds, number of syncs seen (written here), whether to leak descriptors. 0 means no fault. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 struct page {
-    volatile int64_t sync_delay_us, sync_errno, write_errno, clock_offset_ns, sync_count;
+    volatile int64_t sync_delay_us, sync_errno, write_errno, clock_offset_ns, sync_count, leaks;
 };
 
 static struct page none;
@@ -84,6 +84,15 @@ int posix_fallocate(int fd, off_t at, off_t size) {
     return syscall(SYS_fallocate, fd, 0, at, size) == 0 ? 0 : errno;
 }
 int posix_fallocate64(int fd, off64_t at, off64_t size) { return posix_fallocate(fd, at, size); }
+
+/* Leaks one descriptor for each pod directory that an agent with the data directory "agent" creates. */
+int mkdir(const char *path, mode_t mode) {
+    static const char parent[] = "/agent/pods/";
+    int result = (int)syscall(SYS_mkdirat, AT_FDCWD, path, mode);
+    const char *found = page->leaks && result == 0 ? strstr(path, parent) : NULL;
+    if (found && !strchr(found + strlen(parent), '/')) open("/dev/null", O_RDONLY | O_CLOEXEC);
+    return result;
+}
 
 /* Only the wall clock jumps, not the monotonic clocks, as when a host's time is set. */
 int clock_gettime(clockid_t clock, struct timespec *time) {

@@ -28,11 +28,13 @@ public sealed partial class TidyTests
     [Fact]
     public void Tests_wait_for_states_and_never_for_durations()
     {
-        // The first polls for a state. The nemesis and the visitors' drill have faults of a given duration.
+        // The first polls for a state. The nemesis and the visitors' drill have faults of a given duration, and
+        // the soak test measures at intervals.
         string[] exempt =
         [
             "tests/ControlPlane.Harness/Eventually.cs", "tests/ControlPlane.Conformance/Visitors/Visits.cs",
             "tests/ControlPlane.Nemesis/", "tests/ControlPlane.Tests/Architecture/TidyTests.cs",
+            "tests/ControlPlane.Conformance/Soak/",
         ];
         var waits = Lines(".cs")
             .Where(line => line.Path.StartsWith("tests/") && !exempt.Any(line.Path.StartsWith))

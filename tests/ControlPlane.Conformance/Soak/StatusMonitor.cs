@@ -1,0 +1,46 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Conformance.Monitoring;
+using ControlPlane.Conformance.Visitors;
+using ControlPlane.Harness;
+
+namespace ControlPlane.Conformance.Soak;
+
+/// <summary>Compares <c>controlplane status</c> with what visitors see.</summary>
+internal sealed class StatusMonitor(Outlets outlets, Action<string> fail)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(3);
+
+    // An outage of this length must have reached `status`.
+    private static readonly TimeSpan DetectionTime = TimeSpan.FromSeconds(10);
+
+    /// <summary>How often <c>status</c> was compared during an outage.</summary>
+    public int OutageSampleCount { get; private set; }
+
+    /// <summary>Until a task ends, requires that <c>status</c> reports an outage while every write fails.</summary>
+    public async Task CompareAsync(Visits visits, Task until)
+    {
+        while (!until.IsCompleted)
+        {
+            var askedAt = visits.Now;
+            var status = await RunStatusAsync();
+            var seen = await visits.BetweenAsync(askedAt - DetectionTime, visits.Now);
+            if (askedAt > DetectionTime && !seen.Exists(visit => visit is { Row: not null, Failure: null }))
+            {
+                OutageSampleCount++;
+                if (!ReportsOutage(status)) fail($"all writes have failed for {DetectionTime}, but status: {status}");
+            }
+
+            await Task.Delay(Interval);
+        }
+    }
+
+    /// <summary>Requires that no outage stays open once visitors are served. Errors may, for recent crashes.</summary>
+    public Task UntilNoOutageAsync() => Eventually.BecomesAsync(RunStatusAsync, status => !ReportsOutage(status));
+
+    // A command that fails does not claim that all is well.
+    private static bool ReportsOutage(Finished status) => status.ExitCode != 0
+        || JsonNode.Parse(status.Output).Items("items").Any(one => one.Text("severity") is "outage" or "unknown");
+
+    private Task<Finished> RunStatusAsync() => outlets.RunAsync(null, null, "status", "-o=json");
+}
