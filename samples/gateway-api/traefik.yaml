@@ -1,4 +1,4 @@
-# Traefik as the controller of the GatewayClass `traefik`, on port 8080 of every node. See docs/guides/gateway-api.md.
+# Traefik as the controller of the GatewayClass `traefik`, on port 8080 of every node. See docs/guides/ingress.md.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -1,4 +1,4 @@
-# One team in three environments. Apply it as an administrator, then add people: docs/guides/environments.md.
+# One team in three environments. Apply it as an administrator, then add people: docs/guides/permissions.md.
 #
 #               queue                          quota      the group "shop" can
 # development   shares idle capacity           20 pods    edit everything

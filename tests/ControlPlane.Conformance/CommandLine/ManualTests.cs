@@ -41,7 +41,7 @@ public sealed partial class ManualTests
     public Task The_registry_prints_what_the_page_shows()
     {
         Assert.SkipWhen(TestImage.FindBinary("skopeo") is null, "skopeo is not installed");
-        return RunAsync("docs/guides/registry.md", Kubectl.Newest,
+        return RunAsync("docs/guides/images.md", Kubectl.Newest,
             (scratch, _) => BusyBoxImage.Build().Save(scratch["busybox.tar"], "busybox:latest"));
     }
 

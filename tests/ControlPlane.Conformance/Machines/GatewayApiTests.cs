@@ -46,7 +46,8 @@ public sealed class GatewayApiTests(ITestOutputHelper output) : RentedHosts(outp
             done
             """);
 
-        var blocks = Regex.Matches(Repository.Read("docs/guides/gateway-api.md"), "(?s)```sh\n(.*?)\n```");
+        var section = Repository.Read("docs/guides/ingress.md").Split("\n## Use the Gateway API\n")[1];
+        var blocks = Regex.Matches(section, "(?s)```sh\n(.*?)\n```");
         Assert.Equal(3, blocks.Count);
         await AdminAsync($"{blocks[0].Groups[1]}\n{blocks[1].Groups[1]}");
         await UntilAsync(2, blocks[2].Groups[1].Value, "^shop\nshop-next\n$");

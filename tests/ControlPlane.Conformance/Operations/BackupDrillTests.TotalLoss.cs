@@ -145,7 +145,7 @@ public sealed partial class BackupDrillTests
 
     private async Task RestoreAllHostsAsync()
     {
-        var lines = Manual("Restore a backup").Replace("list backups", $"list {Bucket}").Split('\n', 2);
+        var lines = Recovery("Restore a backup").Replace("list backups", $"list {Bucket}").Split('\n', 2);
         var restore = Regex.Replace(lines[1], "--initial-cluster .*", "--initial-cluster n1=127.0.0.1:7000");
         var backup = (await RunAsync($"{lines[0]}; echo $backup")).Trim();
         _stalls["read"] = true;
@@ -154,7 +154,7 @@ public sealed partial class BackupDrillTests
         _environment["KUBECONFIG"] = "n1/kubeconfig";
         await StartNodeAsync("worker-3");
         _stalls["read"] = true;
-        await RunAsync(Manual("Recover from the loss of all hosts"));
+        await RunAsync(Recovery("Recover from the loss of all hosts"));
     }
 
     private Task<string> InsertAsync(int first, int last) => RunAsync($"kubectl {PostgresPod.Query} "

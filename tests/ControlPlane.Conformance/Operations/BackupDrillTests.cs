@@ -48,7 +48,7 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
             "cannot write a backup");
         await RunAsync($"{setup[1]} --retention 1; controlplane backup setup --rotate-volume-key");
         var printed = await RunAsync(string.Join('\n',
-            Manual("Check backups"), Manual("Restore a backup"), Manual("Open a backup")));
+            Manual("Check backups"), Recovery("Restore a backup"), Manual("Open a backup")));
         await PrintsAsync("ls backups | wc -l; grep -cxFf volumes.key opened/pki/volume-backup.keys", "1\n1");
         await RunAsync("controlplane backup disable");
         Assert.Contains("intervalSeconds: \"43200\"", printed);
@@ -112,6 +112,8 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
     private static string Manual(string heading, string page = "docs/operations/backup.md") => Regex.Match(
         Repository.Read(page), $"(?ms)^##+ {heading}$.*?^```sh\n(.*?)\n```").Groups[1].Value.Replace("/mnt/", "")
         is [_, ..] block ? block : throw new ArgumentException($"{page} has no commands under {heading}");
+
+    private static string Recovery(string heading) => Manual(heading, "docs/operations/recovery.md");
 
     private static string MembersOf(string prefix, int subnet) =>
         string.Join(',', Enumerable.Range(1, 3).Select(number => $"{prefix}{number}=198.18.{subnet}.{number}:7000"));

@@ -118,7 +118,7 @@ public sealed class AppDefaultsTests
     [Fact]
     public void The_manual_lists_every_change()
     {
-        var page = Repository.Read("docs/operations/releases.md");
+        var page = Repository.Read("docs/releases.md");
         var lines = DefaultsTable.Rows.SelectMany(row => row.Changes, (row, change) => $"| {row.Release} | {change} |");
         Assert.All(lines, line => Assert.Contains(line, page));
     }

@@ -109,7 +109,7 @@ public sealed class FeatureCommandTests
     [Fact]
     public void The_features_page_has_each_feature_with_its_release_and_its_check()
     {
-        var page = Regex.Replace(Repository.Read("docs/operations/features.md"), @"\[(.*?)\]\(.*?\)", "$1");
+        var page = Regex.Replace(Repository.Read("docs/releases.md"), @"\[(.*?)\]\(.*?\)", "$1");
         Assert.All(ClusterFeature.All, feature => Assert.Matches(
             $@"(?m)^\| `{feature.Name}` \| {feature.Release.Name} \| .+ \| {Regex.Escape(feature.Check)} \|$", page));
     }
