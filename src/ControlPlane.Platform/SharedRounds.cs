@@ -6,8 +6,6 @@ namespace ControlPlane.Platform;
 /// </summary>
 internal static class SharedRounds
 {
-    private const long GridMillisecondsMax = 1000;
-
     /// <summary>
     /// Waits for about the interval: until the nearest multiple of it, or of a second if it is longer. One wait can be
     /// half of that shorter or longer, and the following ones keep the rate. Use intervals that divide a second.
@@ -22,10 +20,10 @@ internal static class SharedRounds
 
     public static TimeSpan DelayAt(long nowMilliseconds, TimeSpan interval)
     {
-        var milliseconds = (long)interval.TotalMilliseconds;
-        if (milliseconds <= 0) return interval;
-        var grid = Math.Min(milliseconds, GridMillisecondsMax);
-        var end = (nowMilliseconds + milliseconds + (grid / 2)) / grid * grid;
-        return TimeSpan.FromMilliseconds(end - nowMilliseconds);
+        if (interval.Ticks < TimeSpan.TicksPerMillisecond) return interval;
+        var now = nowMilliseconds * TimeSpan.TicksPerMillisecond;
+        var grid = Math.Min(interval.Ticks, TimeSpan.TicksPerSecond);
+        var end = (now + interval.Ticks + (grid / 2)) / grid * grid;
+        return TimeSpan.FromTicks(end - now);
     }
 }

@@ -77,7 +77,9 @@ internal sealed class ApiConnection : IDisposable
         if (response.IsSuccessStatusCode && type == accept.Split(';')[0]) return response;
         using (response)
         {
-            var body = response.IsSuccessStatusCode ? $"the type is {type}" : await response.Content.ReadAsStringAsync();
+            var body = response.IsSuccessStatusCode
+                ? $"the type is {type}"
+                : await response.Content.ReadAsStringAsync();
             throw new InvalidOperationException($"{request.Method} {request.RequestUri}: {body}");
         }
     }

@@ -6,7 +6,7 @@ using ControlPlane.Benchmarks.Clusters;
 
 namespace ControlPlane.Benchmarks.Versus;
 
-/// <summary>Requests for objects of a chart's size. Both contenders get the same number, so they store the same.</summary>
+/// <summary>Requests for objects of a chart's size. Both contenders get equally many, and store the same.</summary>
 internal sealed class ChartLoad(Contender contender, int podCount) : IDisposable
 {
     private const string Listed = "/api/v1/namespaces/kube-public/pods";

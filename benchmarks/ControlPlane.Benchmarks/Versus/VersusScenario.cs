@@ -122,7 +122,8 @@ internal sealed class VersusScenario(VersusTable table, string? kubernetes, int 
 
         // Plain pods go first, because their scoring must consider the terms of all pods that are already bound.
         await table.MeasureAsync(
-            clusters, warmUpCount: 1, [($"Plain pods bound on {nodeCount:N0} nodes", "/s"), ("CPU per plain pod", " µs")],
+            clusters, warmUpCount: 1,
+            [($"Plain pods bound on {nodeCount:N0} nodes", "/s"), ("CPU per plain pod", " µs")],
             (cluster, turn) => BindAsync(cluster, $"p{turn}-", (prefix, at) => ScaleScenario.Pod(prefix, at, false)));
         await table.MeasureAsync(
             clusters, warmUpCount: 0, [("Pods with preferences bound", "/s"), ("CPU per pod with preferences", " µs")],

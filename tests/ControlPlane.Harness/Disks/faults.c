@@ -1,8 +1,9 @@
 /* Injects disk and clock faults into an unmodified process. This library is loaded with LD_PRELOAD
 * and controlled through one page of shared memory. The driver writes the page; every call reads it.
  *
- * Page: six 64-bit integers: sync delay in microseconds, errno for syncs, errno for writes that need new blocks, offset of the wall clock in
- * nanoseconds, number of syncs seen (written here), whether to leak descriptors. 0 means no fault. */
+ * Page: six 64-bit integers: sync delay in microseconds, errno for syncs, errno for writes that need new blocks,
+ * offset of the wall clock in nanoseconds, number of syncs seen (written here), whether to leak descriptors.
+ * 0 means no fault. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
