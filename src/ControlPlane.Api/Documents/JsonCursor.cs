@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace ControlPlane.Api.Documents;
@@ -14,6 +15,7 @@ internal ref struct JsonCursor(ReadOnlySpan<byte> json)
     public int Position { get; set; }
 
     /// <summary>Moves to the next name, value or closing bracket, and returns its first byte.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public byte Peek()
     {
         var at = Position;

@@ -103,6 +103,16 @@ public static class StoredForm
         output.Write(stored[at..]);
     }
 
+    /// <summary>Like <see cref="WriteWithResourceVersion"/>, but writes only the value of <c>metadata</c>.</summary>
+    internal static void WriteMetadata(IBufferWriter<byte> output, ReadOnlySpan<byte> stored, long resourceVersion)
+    {
+        var member = VersionMember(stored, resourceVersion, stackalloc byte[VersionMemberSizeMax], out var at);
+        var rest = stored[(at - 1)..];
+        output.Write("{"u8);
+        output.Write(member);
+        output.Write(rest[1..JsonSearch.LengthOf(rest)]);
+    }
+
     /// <param name="at">The offset in the stored bytes at which to insert the member.</param>
     private static Span<byte> VersionMember(
         ReadOnlySpan<byte> stored, long resourceVersion, Span<byte> buffer, out int at)

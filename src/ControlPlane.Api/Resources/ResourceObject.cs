@@ -86,6 +86,13 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
         else output.Write(json.Span);
     }
 
+    /// <summary>Writes the <c>metadata</c> of <see cref="Json"/> without an intermediate copy.</summary>
+    internal void WriteMetadata(IBufferWriter<byte> output)
+    {
+        if (_lacksVersion) StoredForm.WriteMetadata(output, json.Span, resourceVersion);
+        else output.Write(MetadataReader.Slice(json.Span));
+    }
+
     /// <summary>Returns the typed view, which is cached.</summary>
     /// <exception cref="JsonException">
     /// The JSON does not match the view. This cannot happen for objects that the server validated.

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Text;
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Documents;
@@ -230,6 +231,7 @@ internal sealed class DirectProtobufEncoder
         PutVarint(start - 1, (ulong)size);
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private int PutVarint(int at, ulong value)
     {
         for (; value >= 0x80; value >>= 7) _buffer[at++] = (byte)(value | 0x80);

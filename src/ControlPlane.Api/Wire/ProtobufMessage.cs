@@ -74,7 +74,7 @@ internal sealed class ProtobufMessage(string name, ProtobufForm form, ImmutableA
         if (jsonName.Length >= byLength.Length) return null;
         foreach (var field in byLength[jsonName.Length])
         {
-            if (jsonName.SequenceEqual(field.Utf8Name)) return field;
+            if (jsonName[0] == field.Utf8Name[0] && jsonName.SequenceEqual(field.Utf8Name)) return field;
         }
 
         return null;

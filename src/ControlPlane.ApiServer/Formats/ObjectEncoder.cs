@@ -37,7 +37,7 @@ internal static class ObjectEncoder
         output.Write("{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/"u8);
         output.Write(metaVersion == "v1" ? "v1"u8 : "v1beta1"u8);
         output.Write("\",\"metadata\":"u8);
-        output.Write(MetadataReader.Slice(source.Json.Span));
+        source.WriteMetadata(output);
         output.Write("}"u8);
     }
 
@@ -101,11 +101,12 @@ internal static class ObjectEncoder
         output.Write(",\"rows\":["u8);
     }
 
-    // managedFields is half of a typical object, and only a custom kind's column can read it.
+    // managedFields is half of a typical object. Only a custom kind's column can read it, or the resourceVersion.
     private static JsonObject DocumentForCells(ResourceObject source)
     {
-        var json = source.Json.Span;
-        var entries = source.Resource.Custom is null ? JsonSearch.Find(json, "metadata"u8, "managedFields"u8) : [];
+        if (source.Resource.Custom is not null) return source.ToDocument();
+        var json = source.Content.Span;
+        var entries = JsonSearch.Find(json, "metadata"u8, "managedFields"u8);
         if (entries.IsEmpty) return (JsonObject)JsonNode.Parse(json)!;
         var end = JsonSearch.EndOf(json, entries);
         byte[] shorter = [.. json[..(end - entries.Length)], .. "[]"u8, .. json[end..]];

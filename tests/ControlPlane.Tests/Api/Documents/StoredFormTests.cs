@@ -44,6 +44,29 @@ public sealed class StoredFormTests
     }
 
     [Fact]
+    public void The_metadata_alone_is_that_of_the_whole_object()
+    {
+        var random = new Random(1);
+        string[] texts = ["a", "\"", "\\", "}", "{", "é", "\"metadata\":{", new('x', 70)];
+        for (var i = 0; i < 500; i++)
+        {
+            var metadata = new JsonObject();
+            while (random.Next(4) > 0) metadata[Text()] = new JsonObject { [Text()] = Text() };
+            var document = new JsonObject { ["apiVersion"] = Text(), ["kind"] = "A", ["metadata"] = metadata };
+            if (random.Next(2) == 0) document["spec"] = new JsonObject { ["metadata"] = new JsonObject() };
+            var stored = StoredForm.Encode(document);
+            var output = new ArrayBufferWriter<byte>();
+
+            StoredForm.WriteMetadata(output, stored, i);
+
+            var expected = JsonSearch.Find(StoredForm.WithResourceVersion(stored, i), "metadata"u8);
+            Assert.Equal(expected, output.WrittenSpan);
+        }
+
+        string Text() => string.Concat(random.GetItems(texts, random.Next(1, 4)));
+    }
+
+    [Fact]
     public void A_document_without_metadata_gets_an_empty_one()
     {
         var stored = StoredForm.Encode(new JsonObject { ["kind"] = "A", ["apiVersion"] = "v1" });
