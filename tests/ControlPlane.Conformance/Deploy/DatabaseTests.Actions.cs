@@ -97,11 +97,12 @@ public sealed partial class DatabaseTests
     private async Task FailDeployAsync() =>
         Assert.Contains("previous settings", await DeployAsync(Settings(", image: tools"), 1));
 
-    // A scratch server has no background workers, so only the real one fails on this.
+    // The cluster finishes the restart.
     private async Task KillDeployAsync()
     {
-        WriteApp(Settings(", parameters: {max_worker_processes: 262143}"));
+        WriteApp(Settings(", parameters: {max_connections: 50}"));
         await RunAsync($"controlplane deploy & kubectl wait --for delete {DatabasePod} {TestTimeout.Flag}; kill -9 $!");
+        await PrintsAsync("controlplane app db shell postgres -- -Atc 'show max_connections'", "^50");
     }
 
     private async Task FailImportAsync()

@@ -1,4 +1,6 @@
+using System.Text.RegularExpressions;
 using ControlPlane.Conformance.Deploy;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;
 
@@ -121,12 +123,15 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
     private async Task FillDiskAsync()
     {
         var full = BlocksOf("The disk is full", 2);
-        await Hosts.OkAsync(2, """
-            mount -o remount,size=$(($(df -m --output=used /var/lib | tail -1) + 20))m /var/lib
-            ! cat /dev/zero > /var/lib/ballast
-            """);
+        await Hosts.OkAsync(2, "mount -o remount,size=$(($(df -m --output=used /var/lib | tail -1) + 20))m /var/lib");
+
+        // The agent makes room if the host has an unused image, such as that of the database that has moved away.
+        await Eventually.BecomesAsync(async () =>
+        {
+            await Hosts.OkAsync(2, "! cat /dev/zero >> /var/lib/ballast");
+            return await Hosts.OkAsync(1, $"{Admin}kubectl describe node host-2");
+        }, node => Regex.IsMatch(node, "DiskPressure +True"));
         Assert.Contains("agent/images", await Hosts.OkAsync(2, full[0]));
-        await UntilAsync(1, $"{Admin}kubectl describe node host-2", "DiskPressure +True");
         await RunAsync(full[1]);
         await AssertDataAsync();
         await Hosts.OkAsync(2, "mount -o remount,size=10g /var/lib");
