@@ -22,9 +22,11 @@ internal static class ReservationClaims
 
     /// <summary>Lifts the reservation if a pod holds it, so that it can search like any other.</summary>
     /// <param name="podsMax">A larger reservation stays.</param>
-    public static void LiftOwn(ClusterState state, Trial trial, ScheduledPod pod, int podsMax)
+    public static bool TryLiftOwn(ClusterState state, Trial trial, ScheduledPod pod, int podsMax)
     {
-        if (pod.IsReserving && state.Reserving.Count <= podsMax) PodHold.Lift(state, trial, state.Reserving);
+        if (!pod.IsReserving || state.Reserving.Count > podsMax) return false;
+        PodHold.Lift(state, trial, state.Reserving);
+        return true;
     }
 
     // Otherwise a queue claims its share twice. Its backlog preempts other queues, whose replacements then take the

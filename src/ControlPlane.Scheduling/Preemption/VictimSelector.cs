@@ -115,7 +115,10 @@ internal sealed partial class VictimSelector
         ClusterState state, ScheduledPod pod, SearchRecord record, List<PreemptionDecision> decisions)
     {
         var trial = new Trial(state);
-        ReservationClaims.LiftOwn(state, trial, pod, GangSizeMax);
+        var isLifted = ReservationClaims.TryLiftOwn(state, trial, pod, GangSizeMax);
+
+        // Pods of its size may have failed only because of that reservation.
+        if (isLifted && state.Features.RefinesVictims) _failedSizes.Clear();
         var failure = pod.Unit.Gang is { } gang
             ? TryPreemptFor(state, gang, decisions) : TryPreemptFor(state, pod, decisions);
         if (failure?.Obstacle < Obstacle.Reservation && !pod.Unit.IsGang && ReservedCapacity.Blocks(state, pod))

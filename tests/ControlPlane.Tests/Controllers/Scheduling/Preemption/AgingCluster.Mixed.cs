@@ -23,6 +23,7 @@ internal sealed partial class AgingCluster
     {
         _keepsGangsWhole = seed % 4 != 1;
         if (_keepsGangsWhole) _cluster.Enable("whole-gangs");
+        _cluster.Enable("victim-choice");
         for (var level = 6; level <= 8; level++) _cluster.Enable($"version-level-{level}");
     }
 
@@ -74,6 +75,7 @@ internal sealed partial class AgingCluster
         AddApp("probe");
         var plan = _cluster.Plan();
         _cluster.Api.Reject = (_, _) => null;
+        _cluster.ListsPendingPodsLast = true;
         _cluster.ChangeLeader();
         await _cluster.StepAsync();
         foreach (var planned in plan)
@@ -109,6 +111,11 @@ internal sealed partial class AgingCluster
         var entries = _cluster.Api.All(Queue.Resource).SelectMany(queue => queue.ToDocument().Texts("status", "line"));
         Check(!entries.Except(pending.Select(QueueLineEntry.Of)).Any(), "a line has work that does not wait");
     }
+
+    // A queue still holds what is kept for the successors of its StatefulSets' pods.
+    private IEnumerable<ModelPod> VacatedPods() => _cluster.State.Queues.All.SelectMany(queue => queue.Assigned)
+        .Where(pod => pod is { IsVacated: true, IsVictim: false })
+        .Select(pod => ModelOf(pod.Pod.As<Pod>(), pod.NodeName));
 
     private bool RestartsAsWhole(App app) => _keepsGangsWhole && _wholeGangs.Contains(app.Name);
 

@@ -312,7 +312,7 @@ internal sealed partial class AgingCluster : IDisposable
         Check(pod.Spec.PreemptionPolicy != "Never", $"{key.Name} has preempted against its policy");
         var rest = _cluster.Pods.Where(other => other.IsAlive && other.Metadata.Name != key.Name)
             .Select(other => ModelOf(other, other.IsBound ? other.Spec.NodeName : other.Status.NominatedNodeName))
-            .Where(other => other.Node is not null).ToList();
+            .Where(other => other.Node is not null).Concat(VacatedPods()).ToList();
         foreach (var victim in victims.Except(companions).Where(victim => !victim.IsRevocable))
         {
             CheckVictim(ModelOf(pod, null), victim, [.. rest, .. victims], [.. rest, .. companions, victim]);

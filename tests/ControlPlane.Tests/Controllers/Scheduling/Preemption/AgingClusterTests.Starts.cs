@@ -15,6 +15,9 @@ public sealed partial class AgingClusterTests
             var cluster = backlogs.Cluster;
             var duration = TimeSpan.FromMinutes(2);
             cluster.Enable("lasting-reservations");
+
+            // These levels store the turns and the reservation for the next leader.
+            for (var level = 6; level <= 8 && stepsPerElection > 0; level++) cluster.Enable($"version-level-{level}");
             for (var node = 0; node < 6; node++) cluster.AddNode($"n{node}", cpu: 64, gpus: NodeGpus);
             cluster.AddQueue("vision", $"'weight':{2 + (number / 3)}");
             cluster.AddQueue("speech", $"'guarantee':{{'nvidia.com/gpu':'{8 + (4 * (number % 3))}'}}");

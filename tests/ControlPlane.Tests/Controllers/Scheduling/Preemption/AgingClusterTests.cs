@@ -12,6 +12,8 @@ public sealed partial class AgingClusterTests(ITestOutputHelper output)
     [InlineData(10_112, 1)]
     [InlineData(5, 210, Explicit = true, Traits = ["Speed", "Slow"])]
     [InlineData(0, 4, true)]
+    // With the default seed, the holder of the reservation must preempt where an alike pod has failed.
+    [InlineData(96, 1, true)]
     [InlineData(4, 96, true, Explicit = true, Traits = ["Speed", "Slow"])]
     [Trait("FeatureOff", "lasting-reservations")]
     [Trait("FeatureOff", "borrower-promotion")]

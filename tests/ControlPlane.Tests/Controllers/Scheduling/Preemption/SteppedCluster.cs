@@ -235,9 +235,12 @@ internal sealed class SteppedCluster : IDisposable
     /// <summary>Returns what <c>plan</c> predicts for the pods without a node.</summary>
     public IReadOnlyList<PlannedPod> Plan()
     {
-        var byPending = Objects().ToLookup(item => item.Resource == Pod.Resource && !item.As<Pod>().IsBound);
+        var byPending = Objects().ToLookup(IsPendingPod);
         return PlacementPlanner.Plan([.. byPending[false]], [.. byPending[true]], Time.GetUtcNow());
     }
+
+    /// <summary>Whether a new leader sees the pods in <see cref="Plan"/>'s order. Packing learns from it.</summary>
+    public bool ListsPendingPodsLast { get; set; }
 
     /// <summary>Makes the next step start with a new leader.</summary>
     public void ChangeLeader() => _step = null;
@@ -273,6 +276,8 @@ internal sealed class SteppedCluster : IDisposable
         PriorityClass.Resource,
         Given.Parse($"{{'metadata':{{'name':'{name}'}},'value':{value},'preemptionPolicy':'{policy}'}}"));
 
+    private static bool IsPendingPod(ResourceObject item) => item.Resource == Pod.Resource && !item.As<Pod>().IsBound;
+
     private async Task StartAsync()
     {
         var informers = new InformerSet(Api, Time, NullLogger.Instance);
@@ -305,7 +310,9 @@ internal sealed class SteppedCluster : IDisposable
         var changes = new List<CacheChange>();
         if (_delivered.Count == 0)
         {
-            foreach (var item in Kinds.SelectMany(kind => Api.All(kind))) Deliver(item, isDeleted: false);
+            var all = Kinds.SelectMany(kind => Api.All(kind));
+            if (ListsPendingPodsLast) all = all.OrderBy(IsPendingPod);
+            foreach (var item in all) Deliver(item, isDeleted: false);
             return changes;
         }
 
