@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Commands;
@@ -71,17 +72,11 @@ internal static class DoctorCommand
 
             var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",
                 SurveyReader.ReadAsync(cluster.Connection, cancellationToken));
-            var replicas = survey.HasLeader
-                ? await ReplicaCheck.RunAsync(cluster.Client, TimeProvider.System, cancellationToken)
-                : ReplicaCheck.WithoutLeader;
-            var credentials = survey.HasLeader ? await CredentialCheck.RunAsync(cluster.Client, cancellationToken) : [];
-            var ingresses = survey.HasLeader
-                ? await IngressCheck.RunAsync(cluster.Client, TimeProvider.System, cancellationToken) : [];
-            var exposures = survey.HasLeader ? await ExposureCheck.RunAsync(cluster.Client, cancellationToken) : [];
+            var ofObjects = survey.HasLeader
+                ? await CheckObjectsAsync(cluster.Client, cancellationToken) : ReplicaCheck.WithoutLeader;
             return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
                 + $" (servers: {survey.Members.Count}, nodes: {survey.Nodes.Count})",
-                ClusterChecks,
-                [.. SurveyRules.FindingsOf(survey), .. replicas, .. credentials, .. ingresses, .. exposures]);
+                ClusterChecks, [.. SurveyRules.FindingsOf(survey), .. ofObjects]);
 
             int Report(string subject, DoctorCheck[] checks, List<Finding> findings)
             {
@@ -92,6 +87,15 @@ internal static class DoctorCommand
         });
         return command;
     }
+
+    private static async Task<IEnumerable<Finding>> CheckObjectsAsync(IResourceClient client, CancellationToken stop) =>
+    [
+        .. await ReplicaCheck.RunAsync(client, TimeProvider.System, stop),
+        .. await CredentialCheck.RunAsync(client, stop),
+        .. await IngressCheck.RunAsync(client, TimeProvider.System, stop),
+        .. await ExposureCheck.RunAsync(client, stop),
+        .. await SchedulerCheck.RunAsync(client, stop),
+    ];
 
     private static Cluster? Connect(ClusterOptions options, ParseResult parsed, Terminal terminal)
     {
