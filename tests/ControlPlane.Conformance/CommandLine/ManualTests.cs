@@ -139,7 +139,8 @@ public sealed partial class ManualTests
                     () => BinaryProcess.RunAsync(
                         "bash", scratch.DirectoryPath, environment, ["-euo", "pipefail", "-c", script]),
                     result => !isPolled || MissingLine(output, result.Output) is null);
-                Assert.True(finished.ExitCode == 0, $"{command}: {finished}");
+                var isDenied = command.StartsWith("kubectl auth can-i ") && output is ["no"];
+                Assert.True(finished.ExitCode == (isDenied ? 1 : 0), $"{command}: {finished}");
                 AssertPrints(command, output, finished.Output);
             }
         }
