@@ -36,7 +36,9 @@ internal sealed class Census(VisitedCluster cluster, VisitedHost steady)
         new("private KiB", Tolerance.TenthOr(2048), "grep ^RssAnon: status | tr -dc 0-9"),
         new("threads", Tolerance.TenthOr(4), "ls task | wc -l"),
         new("sockets", Tolerance.TenthOr(8), "ls -l fd | grep -c socket:"),
-        new("other descriptors", new Tolerance(0, 2, NeedsWarmUp: false), "ls -l fd | grep -vc -e socket: -e ^total"),
+
+        // Without a leak, the agent's count varies by up to six, and the store opens more segments as it fills.
+        new("other descriptors", new Tolerance(0, 6, NeedsWarmUp: false), "ls -l fd | grep -vc -e socket: -e ^total"),
     ];
 
     public async Task<Dictionary<Measure, long>> CountAsync()
