@@ -1,12 +1,11 @@
-using System.Formats.Tar;
 using System.Text.RegularExpressions;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
-using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Jobs;
 
-/// <summary>Runs the MPI example of <c>docs/guides/data-tools.md</c> with Debian's MPICH.</summary>
+/// <summary>Runs the MPI example of <c>docs/guides/data-tools.md</c> with conda-forge's MPICH.</summary>
+/// <remarks>Debian 12 has MPICH 4.0, which often hangs in <c>MPI_Finalize</c>, also without a cluster.</remarks>
 public sealed class MpiTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private readonly ResearchCluster _cluster = new(output);
@@ -18,15 +17,15 @@ public sealed class MpiTests(ITestOutputHelper output) : IAsyncDisposable
     [Trait("Part", "jobs")]
     public async Task MPICH_computes_on_two_nodes_and_a_failing_rank_fails_the_job()
     {
-        var link = TestImage.Link(TarEntryType.SymbolicLink, "usr/bin/mpiexec", "mpiexec.hydra");
-        var image = await new DebianImage("mpich").BuildAsync(_cluster.Scratch, TestImage.Layer([link]));
-        _cluster.Pool.Registry.Add("library/mpich", image);
+        var mpich = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_MPICH");
+        Assert.SkipWhen(mpich is null, "CONTROLPLANE_TEST_MPICH is not set; run .ci/long jobs");
+        var image = new DebianImage { Trees = [mpich], Variables = [$"PATH={mpich}/bin:/usr/bin"] };
+        _cluster.Pool.Registry.Add("library/mpich", await image.BuildAsync(_cluster.Scratch));
         await _cluster.StartAsync(nodeCount: 2);
         await _cluster.RunAsync($"cp '{Repository.Root}'/samples/mpi/* .");
 
-        // This host's mpicc may be another MPI's.
         var commands = Regex.Match(Repository.Read("docs/guides/data-tools.md"), "(?s)```sh\n(.*?)```").Groups[1].Value;
-        var computed = await _cluster.RunAsync(commands.Replace("mpicc", "mpicc.mpich"));
+        var computed = await _cluster.RunAsync(commands.Replace("mpicc", $"MPICH_CC=gcc {mpich}/bin/mpicc"));
         Assert.Contains("4 ranks computed 3.14159265", computed.Output);
 
         var failed = await _cluster.RunAsync("controlplane job run --nodes 2 --from mpich -- ./launch.sh "
