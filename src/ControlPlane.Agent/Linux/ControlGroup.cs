@@ -113,7 +113,7 @@ internal sealed class ControlGroup
     /// The lines of <c>/proc/PID/cgroup</c> for the main process. If that has moved to a child of this cgroup, as
     /// systemd does, cgroup v2 admits no process here.
     /// </param>
-    public IReadOnlyList<string> JoinFiles(IEnumerable<string> groups)
+    public IReadOnlyList<string> JoinFiles(IReadOnlyList<string> groups)
     {
         var child = !_isV2 ? null : groups.Select(line => line.Split($"/{_parent}/{_name}/", 2))
             .FirstOrDefault(parts => parts is [['0', ':', ..], _])?[1];

@@ -37,8 +37,10 @@ internal sealed class Census(VisitedCluster cluster, VisitedHost steady)
         new("threads", Tolerance.TenthOr(4), "ls task | wc -l"),
         new("sockets", Tolerance.TenthOr(8), "ls -l fd | grep -c socket:"),
 
-        // Without a leak, the agent's count varies by up to six, and the store opens more segments as it fills.
-        new("other descriptors", new Tolerance(0, 6, NeedsWarmUp: false), "ls -l fd | grep -vc -e socket: -e ^total"),
+        // The store opens more segments until its log and its history have their full size.
+        new("other descriptors", new Tolerance(0, 2, NeedsWarmUp: false),
+            "ls -l fd | grep -vc -e socket: -e ^total -e /store/wal- -e /store/history.scratch"),
+        new("all descriptors", Tolerance.TenthOr(8), "ls fd | wc -l"),
     ];
 
     public async Task<Dictionary<Measure, long>> CountAsync()

@@ -37,7 +37,7 @@ internal static class ContainerExec
             _ = Native.ChangeOwner(stream, user.User, uint.MaxValue);
         }
 
-        var calls = ContainerSyscalls.Exec(mainPid, cgroup.JoinFiles(File.ReadLines($"{process}/cgroup")), argv,
+        var calls = ContainerSyscalls.Exec(mainPid, cgroup.JoinFiles(File.ReadAllLines($"{process}/cgroup")), argv,
             variables, user, security, directory, hasTerminal);
         var (reader, writer) = DescriptorStream.Pipe();
         using var reportWriter = new SafeFileHandle(writer, true);
