@@ -39,4 +39,7 @@ public static class VersionLevel
 
     /// <summary>A peer of this level accepts the announcement of a move (ADR 247).</summary>
     public const int Moves = 8;
+
+    /// <summary>From this floor on, a transaction can be exempt from the quota.</summary>
+    public const int QuotaExemption = 8;
 }

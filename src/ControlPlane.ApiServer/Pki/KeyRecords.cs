@@ -11,12 +11,13 @@ namespace ControlPlane.ApiServer.Pki;
 
 /// <summary>
 /// One table of JSON records with which servers coordinate keys (docs/internals/formats/encryption.md). They are next
-/// to the API objects, under a name that no CRD can have, so no role can reach them.
+/// to the API objects, under a name that no CRD can have, so no role can reach them. They are exempt from the quota, so
+/// that whoever fills the store cannot prevent a revocation or a rotation.
 /// </summary>
 public sealed class KeyRecords(IReplicatedStore store, string table)
 {
     public const string Servers = "servers", Deliveries = "deliveries", Agents = "agents", Revoked = "revoked";
-    public const string Joins = "joins";
+    public const string Joins = "joins", Logouts = "logouts";
 
     private readonly byte[] _prefix = Encoding.UTF8.GetBytes($"/registry/controlplane.dev/key_records/{table}/");
 
@@ -73,9 +74,16 @@ public sealed class KeyRecords(IReplicatedStore store, string table)
         return Find(name);
     }
 
+    /// <summary>Deletes the records whose names sort before <paramref name="name"/>.</summary>
+    /// <exception cref="StoreUnavailableException">The write failed, or its outcome is unknown.</exception>
+    public Task DeleteBeforeAsync(string name, CancellationToken cancellationToken) =>
+        CommitAsync(new Transaction([], [new Operation.Delete(_prefix, KeyOf(name))], []), cancellationToken);
+
     private async Task CommitAsync(Transaction transaction, CancellationToken cancellationToken)
     {
-        var problem = await store.ProposeAsync(transaction, cancellationToken) switch
+        var isExempt = store is IVersionedStore { VersionFloor: >= VersionLevel.QuotaExemption };
+        var command = transaction with { IgnoresQuota = isExempt };
+        var problem = await store.ProposeAsync(command, cancellationToken) switch
         {
             ProposalOutcome.Committed { Result: RejectedResult rejected } => rejected.Reason,
             ProposalOutcome.Committed => null,

@@ -19,7 +19,7 @@ internal static class CommandCodec
         {
             case Transaction transaction:
                 writer.WriteArrayHeader(4);
-                writer.Write(1);
+                writer.Write(transaction.IgnoresQuota ? 11 : 1);
                 WriteParts(ref writer, transaction);
                 break;
             case Batch batch:
@@ -128,6 +128,9 @@ internal static class CommandCodec
             case 10:
                 Pack.ExpectFields(tag, count, 2);
                 return new SetAlarm(ReadAlarm(ref reader), reader.ReadBoolean());
+            case 11:
+                Pack.ExpectFields(tag, count, 3);
+                return ReadParts(ref reader) with { IgnoresQuota = true };
             default:
                 throw Pack.Unknown("command", tag);
         }

@@ -23,6 +23,12 @@ public sealed record Transaction(
     /// </summary>
     public const int DepthMax = 64;
 
+    /// <summary>
+    /// Whether it may grow the store beyond the quota. Needs version floor 8, and is not encoded in a batch or a nested
+    /// transaction.
+    /// </summary>
+    public bool IgnoresQuota { get; init; }
+
     /// <summary>The nesting depth: 1 for a transaction without nested ones.</summary>
     public int Depth =>
         1 + Success.Concat(Failure).OfType<Operation.Nested>().Select(nested => nested.Transaction.Depth)

@@ -210,7 +210,7 @@ public sealed class StoreState
         var results = edit.Run(branch);
         // Check the quota after the changes, so that their size is computed in one place. A transaction that shrinks
         // the store is accepted even above the quota.
-        if (UsedBytes > _limits.QuotaBytes && edit.GrowthBytes > 0)
+        if (UsedBytes > _limits.QuotaBytes && edit.GrowthBytes > 0 && !transaction.IgnoresQuota)
         {
             var wanted = UsedBytes;
             edit.Undo();

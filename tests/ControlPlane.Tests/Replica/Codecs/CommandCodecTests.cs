@@ -67,6 +67,7 @@ public sealed class CommandCodecTests
 
     private static readonly Gen<Command> Commands = Gen.OneOf<Command>(
         Transactions.Select(transaction => (Command)transaction),
+        Transactions.Select(transaction => (Command)(transaction with { IgnoresQuota = true })),
         Transactions.Array[0, 3].Select(transactions => (Command)new Batch([.. transactions])),
         Gen.Select(Gen.Long, Gen.Long).Select((lease, seconds) => (Command)new GrantLease(new LeaseId(lease), seconds)),
         Gen.Long.Array[0, 5].Select(
