@@ -17,7 +17,7 @@ namespace ControlPlane.Server.Security;
 /// </summary>
 internal sealed class PkiDirectory
 {
-    public const string PeerName = "controlplane-peer", AdminName = "kubernetes-admin";
+    public const string PeerName = "controlplane-peer", AdminName = "kubernetes-admin", ServerName = "controlplane";
 
     private readonly Lock _gate = new();
     private readonly PkiFiles _files;
@@ -262,7 +262,7 @@ internal sealed class PkiDirectory
         var names = LeafPolicy.WithDefaultNames(hosts);
         if (IsDue("server", server) || names.Except(covered, StringComparer.OrdinalIgnoreCase).Any())
         {
-            var issued = authority.IssueServer("controlplane", [.. names, .. covered], now);
+            var issued = authority.IssueServer(ServerName, [.. names, .. covered], now);
             _files.Write("server", issued);
             Server = issued;
             Certificate?.Replace(issued.ToCertificate(), ChainOf(keys));

@@ -82,6 +82,22 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
         terminal.Out.WriteLine("The old keys are retired, and their certificates and tokens are rejected.");
     }
 
+    /// <summary>Prints what follows the line that announces a revocation.</summary>
+    public void Report(RevocationResult result)
+    {
+        foreach (var server in result.PendingServers)
+        {
+            terminal.Error.WriteLine($"warning: server {server} has not confirmed this. It enforces the "
+                + "revocation once it is connected and upgraded");
+        }
+
+        if (result.IsOwn)
+        {
+            terminal.Out.WriteLine("That includes yours. Each server has a valid kubeconfig in its data "
+                + "directory, and the same certificate in pki/admin.crt and pki/admin.key.");
+        }
+    }
+
     private static KeysRequest StepAfter(KeysStatus status, bool force) => new(status.Version, force);
 
     private static List<string> Lagging(KeysStatus status, Func<ServerKeys, bool> isDone, bool skipsUnreachable) =>

@@ -108,17 +108,7 @@ internal static class KeysCommand
             var result = await keys.CallAsync<RevocationResult>("revoke", new(Serial: number, User: name));
             terminal.Out.WriteLine(
                 name is null ? $"revoked certificate {number}" : $"revoked all existing certificates of {name}");
-            foreach (var server in result.PendingServers)
-            {
-                terminal.Error.WriteLine($"warning: server {server} has not confirmed this. It enforces the "
-                    + "revocation once it is connected and upgraded");
-            }
-
-            if (result.IsOwn)
-            {
-                terminal.Out.WriteLine("That includes yours. Each server has a valid kubeconfig in its data "
-                    + "directory, and the same certificate in pki/admin.crt and pki/admin.key.");
-            }
+            keys.Report(result);
         });
     }
 

@@ -1,8 +1,11 @@
 using System.CommandLine;
+using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Platform;
+using ControlPlane.Server.Security;
 
 namespace ControlPlane.Commands.Access;
 
@@ -129,8 +132,8 @@ internal static class UserCommand
     private static CommandWithExamples CreateRevoke(Terminal terminal)
     {
         var name = NameArgument();
-        var command = new CommandWithExamples("revoke", "Invalidate all kubeconfigs of a user, close their open "
-            + "connections and delete the role bindings that `user add` created.",
+        var command = new CommandWithExamples("revoke", "Invalidate all tokens and certificates of a user, close their "
+            + "open connections and delete the role bindings that `user add` created.",
             "controlplane user revoke alice") { name };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
@@ -140,8 +143,16 @@ internal static class UserCommand
             var users = new UserApi(cluster.Connection);
             var wasRevoked = await users.DeleteRecordAsync(user, cancellationToken);
             var remaining = await users.UnbindAsync(user, cancellationToken);
-            if (!wasRevoked) throw new UserException($"no user \"{user}\"; see `controlplane user list`");
+            if (!wasRevoked)
+            {
+                throw new UserException($"no user \"{user}\"; see `controlplane user list`. For a name that has only "
+                    + "certificates, use `controlplane keys revoke --user`");
+            }
+
+            var keys = new KeysApi(cluster, terminal, cancellationToken);
+            var result = await RevokeCertificatesAsync(keys, user, terminal);
             terminal.Out.WriteLine($"user {user} revoked");
+            if (result is not null) keys.Report(result);
             foreach (var binding in remaining)
             {
                 terminal.Error.WriteLine($"warning: {binding} still names {user} and applies if the name is reused");
@@ -150,6 +161,27 @@ internal static class UserCommand
             return ExitCode.Success;
         });
         return command;
+    }
+
+    /// <returns>Null if the cluster's own certificates have that name.</returns>
+    private static async Task<RevocationResult?> RevokeCertificatesAsync(KeysApi keys, string user, Terminal terminal)
+    {
+        if (user is PkiDirectory.AdminName or PkiDirectory.PeerName or PkiDirectory.ServerName)
+        {
+            terminal.Error.WriteLine($"warning: certificates named {user} stay valid, because the cluster's own have "
+                + "that name; to revoke one, run `controlplane keys revoke --file FILE`");
+            return null;
+        }
+
+        try
+        {
+            return await keys.CallAsync<RevocationResult>("revoke", new(User: user));
+        }
+        catch (Exception failure) when (failure is ApiException or UserException)
+        {
+            throw new UserException($"the tokens of {user} are revoked, but any certificates may still be valid: "
+                + $"{failure.Message}. Run `controlplane keys revoke --user {user}`");
+        }
     }
 
     private static Argument<string> NameArgument() => new("NAME") { Description = "The user's name or email address." };
