@@ -1,4 +1,5 @@
 using System.Text;
+using ControlPlane.Api.Errors;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Live;
@@ -113,11 +114,20 @@ public static class DashboardEndpoints
             if (login.Redeem(new string(buffer, 0, count)) is { } session) await context.Response.WriteAsync(session);
             else context.Response.StatusCode = StatusCodes.Status401Unauthorized;
         });
-        routes.MapPost("/logout", context =>
+        routes.MapPost("/logout", async context =>
         {
-            login.LogOut(DashboardSession.TokenOf(context));
-            context.Response.StatusCode = StatusCodes.Status204NoContent;
-            return Task.CompletedTask;
+            SecurityHeaders.Add(context);
+            try
+            {
+                await login.LogOutAsync(DashboardSession.TokenOf(context));
+                context.Response.StatusCode = StatusCodes.Status204NoContent;
+            }
+            catch (ApiException failure)
+            {
+                context.Response.StatusCode = failure.Status.Code;
+                context.Response.ContentType = "text/plain; charset=utf-8";
+                await context.Response.WriteAsync(failure.Message);
+            }
         });
     }
 }

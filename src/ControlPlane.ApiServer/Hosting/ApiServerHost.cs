@@ -119,6 +119,9 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// <summary>The latest revision that this server has applied.</summary>
     public long Revision => _pipeline.Context.Store.Latest.Revision.Value;
 
+    /// <summary>The highest version level whose formats may be written.</summary>
+    internal int VersionFloor => _pipeline.Context.Versions.Floor;
+
     /// <summary>Authorizes users of in-process components, such as the dashboard.</summary>
     public IAuthorizer Authorizer => _pipeline.Authorizer;
 

@@ -382,8 +382,11 @@ find('number').addEventListener('input', () => {
 });
 
 find('logout').addEventListener('click', async () => {
-  await fetch('/logout', { method: 'POST', headers: { Authorization: `Bearer ${storage.getItem('session')}` } }).catch(() => {});
+  const headers = { Authorization: `Bearer ${storage.getItem('session')}` };
   storage.removeItem('session');
+  const problem = await fetch('/logout', { method: 'POST', headers })
+    .then(response => response.ok ? '' : response.text(), () => 'the server cannot be reached');
+  if (problem) alert(`This browser is logged out, but a copy of its session may work until it expires: ${problem}`);
   location.reload();
 });
 // Opening a login link in an already loaded page changes only the fragment, so force a reload.

@@ -21,6 +21,7 @@ public interface IDashboardLogin
     /// </summary>
     string? IdentityOf(string session);
 
-    /// <summary>Logs out.</summary>
-    void LogOut(string session);
+    /// <summary>Revokes a session. Does nothing if it is invalid.</summary>
+    /// <exception cref="Api.Errors.ApiException">Other servers may still accept the session.</exception>
+    Task LogOutAsync(string session);
 }

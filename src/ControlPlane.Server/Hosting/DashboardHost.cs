@@ -7,6 +7,7 @@ using ControlPlane.Client.Yaml;
 using ControlPlane.Dashboard;
 using ControlPlane.Health.Objects;
 using ControlPlane.Platform;
+using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
 using Microsoft.AspNetCore.Builder;
@@ -33,13 +34,15 @@ internal sealed class DashboardHost : IAsyncDisposable
 
     /// <exception cref="UserException">The port is in use.</exception>
     public static async Task<DashboardHost> StartAsync(IPEndPoint listen, ServerAccess access, ClusterWatch watch,
-        ApiServerHost api, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
+        ApiServerHost api, IReplicatedStore store, PkiDirectory identity, ConsoleLog log,
+        CancellationToken cancellationToken)
     {
         var app = WebListener.Build(listen, identity, log, DashboardEndpoints.AddDashboard);
         var stopping = new CancellationTokenSource();
+        var login = new SharedLogouts(identity.Dashboard, store, () => api.VersionFloor, TimeProvider.System);
         app.UseWebSockets();
         app.UseAudit(api.Audit, "dashboard",
-            session => identity.Dashboard.IdentityOf(session) is { } user ? DashboardLogin.CallerOf(user) : null);
+            session => login.IdentityOf(session) is { } user ? DashboardLogin.CallerOf(user) : null);
         app.UseRouting();
         app.MapDashboard(
             new(api.Client, api.Logs, () => api.Kinds, document => YamlDocuments.Write(document, sortKeys: false),
@@ -49,7 +52,7 @@ internal sealed class DashboardHost : IAsyncDisposable
                 Watch = watch,
                 Audit = (user, path, query) => api.Audit?.BeginStream(DashboardLogin.CallerOf(user), path, query),
             },
-            identity.Dashboard, TimeProvider.System, stopping.Token);
+            login, TimeProvider.System, stopping.Token);
         app.MapSingleSignOn(api.Oidc is { } oidc ? new DashboardSignOn(oidc, identity.Dashboard) : null);
         await WebListener.StartAsync(app, $"the dashboard on {listen}", ServerFlags.DashboardListen, cancellationToken);
         return new(app, stopping);

@@ -180,8 +180,8 @@ internal sealed class ServerHost : IAsyncDisposable
                 if (ranges is not null) identity.AddHost(ClusterRanges.Read(ranges.Object("data")).ApiAddress);
                 if (settings.Find(ServerFlags.DashboardListen) is { } listen)
                 {
-                    server._dashboard = await DashboardHost.StartAsync(
-                        listen, server._access, server._problems.Watch, api, identity, log, cancellationToken);
+                    server._dashboard = await DashboardHost.StartAsync(listen, server._access,
+                        server._problems.Watch, api, opened.Store, identity, log, cancellationToken);
                 }
 
                 return server;

@@ -60,7 +60,12 @@ internal sealed class DashboardLogin(Func<string, byte[]> keyFor, TimeProvider t
 
     public string? IdentityOf(string session) => _sessions.PayloadOf(session);
 
-    public void LogOut(string session) => _sessions.Revoke(session);
+    /// <summary>Revokes a session in this process only. See <see cref="SharedLogouts"/>.</summary>
+    public Task LogOutAsync(string session)
+    {
+        _sessions.Revoke(session);
+        return Task.CompletedTask;
+    }
 
     private TimeSpan Limit(TimeSpan lifetime, Caller caller) =>
         caller.Expires - time.GetUtcNow() is { } remaining && remaining < lifetime ? remaining : lifetime;

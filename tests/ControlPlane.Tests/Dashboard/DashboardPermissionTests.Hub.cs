@@ -52,7 +52,7 @@ public sealed partial class DashboardPermissionTests
         }));
         Assert.Equal([200, 429], statuses.Distinct().Order());
 
-        if (logsOut) _login.LogOut(session!);
+        if (logsOut) await _login.LogOutAsync(session!);
         else await server.Host.Client.DeleteAsync(pod.Key, new(GracePeriodSeconds: 0), default);
         await closed.Task.OrTimeoutAsync();
 

@@ -370,7 +370,7 @@ public sealed class DashboardTests
         await Assert.ThrowsAsync<WebSocketException>(() => OpenAsync("guess"));
         var session = dashboard.Login.Redeem(dashboard.Login.IssueAdministratorLink())!;
         using var shell = await OpenAsync(session);
-        dashboard.Login.LogOut(session);
+        await dashboard.Login.LogOutAsync(session);
         await Assert.ThrowsAsync<WebSocketException>(() => shell.ReceiveAsync(new byte[1], default).OrTimeoutAsync());
 
         async Task<WebSocket> OpenAsync(string shown)
