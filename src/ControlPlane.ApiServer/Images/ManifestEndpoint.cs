@@ -80,7 +80,7 @@ internal sealed partial class ManifestEndpoint(BlobStore blobs, BlobReplicator r
 
         if (images.Count == 0) throw Unknown(repository, reference);
 
-        // Tags go first, because admission protects an image in use only as the last one, and only if it is untagged.
+        // Tags go first, because admission protects an image in use only as the last one, and always if it is untagged.
         foreach (var image in images.OrderBy(image => image.Spec.Tag is null))
         {
             await tags.DeleteAsync(view, image, http.RequestAborted);

@@ -193,6 +193,10 @@ public sealed record ClusterFeature(string Name, string Description)
         "Reject the deletion of the ConfigMaps that hold the feature switches and the address ranges",
         check: "A script that deletes one then needs `--force --grace-period=0`");
 
+    internal static ClusterFeature KeptImages { get; } = Add(ProductRelease.V07, "kept-images",
+        "Reject the deletion of an image's last tag while an object refers to its digest",
+        check: "A script that deletes such a tag then needs `--force --grace-period=0`");
+
     /// <summary>Lets the version floor rise to 4. Disabling it does not lower the floor.</summary>
     public static ClusterFeature VersionLevel4 { get; } = AddVersionLevel(ProductRelease.V03, ProductRelease.V02);
 
