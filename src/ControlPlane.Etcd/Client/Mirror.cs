@@ -32,6 +32,9 @@ internal sealed class Mirror(KeyLayout layout)
 
     public Revision Revision => View.Value.Revision;
 
+    /// <summary>The newest put that was loaded or applied, or null. Only for the thread of the watch.</summary>
+    public KeyValue? LastPut { get; private set; }
+
     /// <summary>
     /// Called for each lease that a record refers to and that was not granted here. Runs on the watch, and must not
     /// block.
@@ -44,6 +47,7 @@ internal sealed class Mirror(KeyLayout layout)
     /// <param name="records">All records under the prefix, in key order.</param>
     public void Load(Revision revision, IReadOnlyList<KeyValue> records)
     {
+        LastPut = records.MaxBy(record => record.ModRevision);
         var data = new List<Store.Record>(records.Count);
         var serverList = Client.ServerList.Empty;
         foreach (var record in records)
@@ -96,6 +100,7 @@ internal sealed class Mirror(KeyLayout layout)
         {
             foreach (var one in events)
             {
+                if (one.Type == EventType.Put) LastPut = one.Kv;
                 if (!layout.TryFromEtcd(one.Kv.Key, out var key))
                 {
                     serverList = Changed(serverList, one.Kv.Key, one.Type == EventType.Delete ? null : one.Kv);

@@ -149,6 +149,7 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var status = await connection.Maintenance.StatusAsync(
             new StatusRequest(), deadline: Deadline(), cancellationToken: ending.Token);
+        await VerifyHistoryAsync(connection, ending.Token);
         using var call = connection.Watches.Watch(EtcdConnection.RequireLeader(), cancellationToken: ending.Token);
         using var watch = new WatchHandle(call, ending, EtcdVersion.SendsProgressInOrder(status.Version));
         await call.RequestStream.WriteAsync(new WatchRequest
@@ -188,6 +189,39 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
         {
             _watch = null;
         }
+    }
+
+    // A restore can keep the cluster ID, and new writes then reuse the revisions that it has discarded. A watch would
+    // resume without an error, and leave the lost writes in the mirror.
+    private async Task VerifyHistoryAsync(EtcdConnection connection, CancellationToken cancellationToken)
+    {
+        if (mirror.LastPut is not { } known) return;
+        var seen = mirror.Revision;
+        var head = await ReadAsync(revision: 0);
+        VerifyCluster(connection, head.Header);
+        if (head.Header.Revision >= seen.Value && await HasKnownPutAsync()) return;
+        options.Fatal(new InvalidOperationException(
+            $"etcd at {connection.Endpoint} has lost writes up to revision {seen}, which this server has seen; restart "
+            + "every server after etcd was restored from a snapshot"));
+        throw new IOException($"{connection.Endpoint} has another history");
+
+        async Task<bool> HasKnownPutAsync()
+        {
+            try
+            {
+                var past = await ReadAsync(known.ModRevision);
+                return past.Kvs is [var found] && found.ModRevision == known.ModRevision && found.Value == known.Value;
+            }
+            catch (RpcException compacted) when (compacted.StatusCode == StatusCode.OutOfRange)
+            {
+                // A compaction is normal. If it has passed the mirror's revision, the watch fails and causes a reload.
+                return true;
+            }
+        }
+
+        async Task<RangeResponse> ReadAsync(long revision) => await connection.Keys.RangeAsync(
+            new RangeRequest { Key = known.Key, Revision = revision }, EtcdConnection.RequireLeader(), Deadline(),
+            cancellationToken);
     }
 
     private void VerifyCluster(EtcdConnection connection, ResponseHeader header)

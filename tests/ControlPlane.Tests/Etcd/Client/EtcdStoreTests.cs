@@ -67,6 +67,26 @@ public sealed class EtcdStoreTests
         lock (notices) Assert.Contains(notices, notice => notice.StartsWith("reloading all keys from etcd"));
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(20)]
+    public async Task A_restore_that_keeps_the_cluster_ID_is_fatal_even_after_its_revision_has_caught_up(int writeCount)
+    {
+        await using var etcd = await FakeEtcd.StartAsync();
+        var fatal = new TaskCompletionSource<Exception>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var options = new EtcdStoreOptions { Endpoints = [etcd.Url], Fatal = failure => fatal.TrySetResult(failure) };
+        await using var store = await EtcdStore.OpenAsync(options, CancellationToken.None);
+        await PutAsync(store, "a", "1");
+
+        etcd.CutWatches();
+        etcd.Restore();
+        for (var count = 0; count < writeCount; count++) await etcd.WriteElsewhereAsync();
+        etcd.AllowWatches();
+
+        using var timeout = TestTimeout.CreateSource();
+        Assert.Contains("restart every server", (await fatal.Task.WaitAsync(timeout.Token)).Message);
+    }
+
     [Fact]
     public async Task A_write_without_a_response_is_unknown_and_may_appear_later()
     {

@@ -72,6 +72,9 @@ internal sealed class FakeEtcd : IAsyncDisposable
 
     public void AllowWatches() => _state.AllowWatches();
 
+    /// <summary>Discards all data, as a restore of an empty snapshot that keeps the cluster ID does.</summary>
+    public void Restore() => _state.Store = new LocalStore();
+
     /// <summary>Drops the next event from every watch.</summary>
     public void LoseNextEvent() => _state.LosesNextEvent = true;
 
@@ -90,7 +93,7 @@ internal sealed class FakeEtcd : IAsyncDisposable
         private readonly Lock _gate = new();
         private CancellationTokenSource _cut = new();
 
-        public LocalStore Store { get; } = new();
+        public LocalStore Store { get; set; } = new();
 
         public string Version => version;
 
@@ -159,10 +162,12 @@ internal sealed class FakeEtcd : IAsyncDisposable
     {
         public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
         {
-            var view = state.Store.Latest;
+            var latest = state.Store.Latest;
+            var view = request.Revision == 0 ? latest : latest.At(new Revision(request.Revision))
+                ?? throw new RpcException(new Status(StatusCode.OutOfRange, "required revision has been compacted"));
             var records = request.RangeEnd.IsEmpty ? view.Get(request.Key.Span) is { } one ? [one] : [] : view.Range(
                 request.Key.Memory, request.RangeEnd.Memory).ToList();
-            var response = new RangeResponse { Header = state.Header(view.Revision), Count = records.Count };
+            var response = new RangeResponse { Header = state.Header(latest.Revision), Count = records.Count };
             if (!request.CountOnly) response.Kvs.AddRange(records.Select(ServerState.Message));
             return Task.FromResult(response);
         }
