@@ -20,12 +20,15 @@ internal sealed class WebhookFailures(TimeProvider time)
 
     private readonly ConcurrentDictionary<WebhookId, (WebhookFailure Series, TimeSpan ExpiresAt)> _failures = [];
 
-    public void Record(WebhookId id, string cause)
+    /// <returns>Whether this failure starts a series.</returns>
+    public bool Record(WebhookId id, string cause)
     {
         var now = time.GetUtcNow();
         RemoveExpired();
-        var since = _failures.TryGetValue(id, out var known) ? known.Series.Since : now;
+        var isKnown = _failures.TryGetValue(id, out var known);
+        var since = isKnown ? known.Series.Since : now;
         _failures[id] = (new WebhookFailure(id, cause, since, now), time.GetUptime() + Retention);
+        return !isKnown;
     }
 
     public void Clear(WebhookId id) => _failures.TryRemove(id, out _);

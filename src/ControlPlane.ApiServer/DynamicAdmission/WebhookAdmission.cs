@@ -11,13 +11,14 @@ using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.Store.States;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.DynamicAdmission;
 
 /// <summary>Calls mutating webhooks one after another, and validating webhooks in parallel.</summary>
 /// <param name="mutateBuiltIn">Repeats the synchronous mutating stage of all plug-ins.</param>
 internal sealed class WebhookAdmission(
-    PipelineContext context, IAuthorizer authorizer, Action<AdmissionRequest> mutateBuiltIn)
+    PipelineContext context, IAuthorizer authorizer, Action<AdmissionRequest> mutateBuiltIn, ILogger logger)
     : AdmissionPlugin
 {
     private readonly StoreCache<ImmutableArray<Webhook>> _webhooks = new(
@@ -124,7 +125,7 @@ internal sealed class WebhookAdmission(
     }
 
     // Also converts the objects to the matching version, so that the call can encode them synchronously.
-    private static ValueTask<ResourceDescriptor?> MatchAsync(
+    private ValueTask<ResourceDescriptor?> MatchAsync(
         Webhook webhook, ReviewedRequest request, CancellationToken cancellationToken) => request.ConvertingAsync(() =>
     {
         var version = Match(webhook, request);
@@ -136,10 +137,11 @@ internal sealed class WebhookAdmission(
         return version;
     }, cancellationToken);
 
-    private static ResourceDescriptor? Match(Webhook webhook, ReviewedRequest request)
+    private ResourceDescriptor? Match(Webhook webhook, ReviewedRequest request)
     {
         if (webhook.Matcher.Match(request) is not { } version) return null;
         if (webhook.Conditions.Matches(request.InputsAs(version), request.Authorize, out var error)) return version;
+        if (error is not null && webhook.IgnoresFailure) RecordFailure(webhook, $"matchConditions: {error}");
         return error is null || webhook.IgnoresFailure ? null : throw ApiErrors.Forbidden(
             request.Target.Resource, request.Name,
             $"{error}; correct the matchConditions of webhook \"{webhook.Name}\" in {webhook.Owner}");
@@ -192,9 +194,19 @@ internal sealed class WebhookAdmission(
         }
         catch (BackendException exception)
         {
-            context.Backends.WebhookFailures.Record(webhook.Id, exception.Message);
+            RecordFailure(webhook, exception.Message);
             return Unreachable(webhook, stage + exception.Message);
         }
+    }
+
+    // A rejection tells the client, but an ignored failure would go unnoticed. One line per series prevents a flood.
+    private void RecordFailure(Webhook webhook, string cause)
+    {
+        var isFirst = context.Backends.WebhookFailures.Record(webhook.Id, cause);
+        if (!isFirst || !webhook.IgnoresFailure) return;
+        logger.LogWarning(
+            "admitting writes without webhook {Webhook} of {Owner}, which has failurePolicy Ignore: {Cause}",
+            webhook.Name, webhook.Owner, cause);
     }
 
     private static WebhookResponse Unreachable(Webhook webhook, string reason)

@@ -5,6 +5,7 @@ using ControlPlane.ApiServer.Admission.PodSecurity;
 using ControlPlane.ApiServer.Admission.Tenancy;
 using ControlPlane.ApiServer.DynamicAdmission;
 using ControlPlane.ApiServer.Pki;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
@@ -12,7 +13,7 @@ namespace ControlPlane.ApiServer.Pipeline;
 internal static class AdmissionPlugins
 {
     /// <param name="pipeline">Still under construction, so plug-ins must not call it from their constructors.</param>
-    public static ImmutableArray<AdmissionPlugin> For(ApiPipeline pipeline) =>
+    public static ImmutableArray<AdmissionPlugin> For(ApiPipeline pipeline, ILogger logger) =>
     [
         new CreateAuthorization(pipeline.Authorizer),
         new NamespaceLifecycle(),
@@ -29,6 +30,7 @@ internal static class AdmissionPlugins
         new SigningRequestAdmission(pipeline.Authorizer),
         new PodSecurityAdmission(),
         new SecurityLabelAdmission(pipeline.Context.Values),
+        new UnrestrictedBindingWarning(pipeline.Authorizer),
         new AuditWarnings(() => pipeline.Audit is not null),
         new QueueAssignmentAdmission(pipeline.Authorizer),
         new OfferAdmission(),
@@ -45,7 +47,8 @@ internal static class AdmissionPlugins
         // After the built-in checks, and before anything is allocated or charged.
         new PolicyParamAdmission(pipeline.Context, pipeline.Authorizer),
         new PolicyAdmission(pipeline.Context, pipeline.Authorizer),
-        new WebhookAdmission(pipeline.Context, pipeline.Authorizer, request => pipeline.Admission.Mutate(request)),
+        new WebhookAdmission(
+            pipeline.Context, pipeline.Authorizer, request => pipeline.Admission.Mutate(request), logger),
 
         new ServiceAdmission(),
         new NodeAdmission(),

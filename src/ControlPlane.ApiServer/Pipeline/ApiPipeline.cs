@@ -55,7 +55,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
         Feeds = new WatchFeeds(store, values);
         _reader = new ObjectReader(Context);
         Authorizer = new ClusterAuthorizer(Context);
-        var plugins = AdmissionPlugins.For(this);
+        var plugins = AdmissionPlugins.For(this, logger);
         Admission = new AdmissionChain(Context, extraPlugin is null ? plugins : plugins.Add(extraPlugin));
     }
 

@@ -156,6 +156,17 @@ public sealed class WebhookTests : IAsyncLifetime
         Assert.Contains("\"a.example.com\" returned a patch that cannot be applied", status.Message);
     }
 
+    [Theory]
+    [InlineData("")]
+    [InlineData(", matchConditions: [{name: a, expression: object.x == 1}]")]
+    public async Task A_series_of_ignored_failures_is_logged_once(string conditions)
+    {
+        await ValidatingAsync($"{Dead()}, {Everything}, failurePolicy: Ignore{conditions}");
+        await _api.CreateAsync(ConfigMap.Resource, "c", "data: {}");
+        await _api.CreateAsync(ConfigMap.Resource, "d", "data: {}");
+        Assert.StartsWith("admitting writes without webhook dead.example.com", Assert.Single(_api.Log));
+    }
+
     [Fact]
     public async Task A_dead_webhook_blocks_what_it_matches_but_not_its_repair_or_removal()
     {

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
@@ -11,9 +12,9 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Writes;
 using ControlPlane.Client.Yaml;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Tests.InMemory;
-using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.ApiServer.Writes;
@@ -23,9 +24,11 @@ internal sealed class TestPipeline(AdmissionPlugin? plugin) : IAsyncDisposable
 {
     public LocalStore Store { get; } = new();
 
+    public ConcurrentQueue<string> Log { get; } = [];
+
     public ApiPipeline Pipeline => field ??= new(
         Store, KindTable.Served, new FakeTimeProvider(), new TestApi.SequentialIds(), new NodeLossTimes(),
-        NullLogger.Instance, plugin);
+        new LineLogger(Log.Enqueue), plugin);
 
     public FakeTimeProvider Time => (FakeTimeProvider)Pipeline.Context.Time;
 
