@@ -39,7 +39,7 @@ internal sealed class ShareHistory(IReadOnlyList<QueueUsage> usages, DateTimeOff
         return _charts.Value;
 
         ResourceHistory Of(string title, string unit, string hours, Func<QueueUsageInterval, double> ofInterval,
-            Func<QueueUsageDay, double> ofDay)
+            Func<QueueOwnUsage, double> ofDay)
         {
             var recent = Recent(title, unit, interval => ofInterval(interval) / Step, colorOf);
             return new(recent, Daily($"{hours} per day", day => ofDay(day) / 3600, parents, colorOf));
@@ -56,21 +56,25 @@ internal sealed class ShareHistory(IReadOnlyList<QueueUsage> usages, DateTimeOff
         return Stack(title, [.. cells], first, last, Step, colorOf) with { Unit = unit };
     }
 
-    private ChartData Daily(string title, Func<QueueUsageDay, double> valueOf, Dictionary<string, string?> parents,
+    private ChartData Daily(string title, Func<QueueOwnUsage, double> valueOf, Dictionary<string, string?> parents,
         Func<string, string> colorOf)
     {
         var cells = new List<Cell>();
+        var inclusive = usages.SelectMany(
+            usage => usage.Days.Where(day => day.Own is null), (usage, day) => (usage.Metadata.Name, day.Date))
+            .ToHashSet();
         foreach (var usage in usages)
         {
             foreach (var day in usage.Days)
             {
                 if (UsagePeriod.DayOf(day.Date) is not { } date) continue;
                 var number = date.DayNumber - DateOnly.FromDateTime(DateTime.UnixEpoch).DayNumber;
-                cells.Add(new(usage.Metadata.Name, number, valueOf(day)));
+                cells.Add(new(usage.Metadata.Name, number, valueOf(day.Own ?? TotalOf(day))));
 
-                // A parent's day includes its children, which have their own series.
+                // A day without its own part includes the children, which have their own series. The tree of that day
+                // is not known, so today's is assumed.
                 if (parents.GetValueOrDefault(usage.Metadata.Name) is not { Length: > 0 } parent) continue;
-                cells.Add(new(parent, number, -valueOf(day)));
+                if (inclusive.Contains((parent, day.Date))) cells.Add(new(parent, number, -valueOf(TotalOf(day))));
             }
         }
 
@@ -78,6 +82,13 @@ internal sealed class ShareHistory(IReadOnlyList<QueueUsage> usages, DateTimeOff
         var oldest = cells.Select(cell => cell.Number).Append(today - DaysMin + 1).Min();
         return Stack(title, cells, Math.Max(oldest, today - QueueUsage.DaysMax + 1), today, DaySeconds, colorOf);
     }
+
+    private static QueueOwnUsage TotalOf(QueueUsageDay day) => new()
+    {
+        CpuMilliSeconds = day.CpuMilliSeconds,
+        MemoryMiBSeconds = day.MemoryMiBSeconds,
+        GpuMilliSeconds = day.GpuMilliSeconds,
+    };
 
     // A step for which no queue has a record is a gap.
     private static ChartData Stack(

@@ -99,6 +99,21 @@ public sealed class QueuePagesTests
         };
     }
 
+    [Fact]
+    public void The_daily_bars_are_right_for_a_day_on_which_a_queue_had_another_parent()
+    {
+        var history = new ShareHistory([UsageOf("a", 2, 2), UsageOf("former", 5, 3), UsageOf("top", 4, 4)], Now);
+        var gpus = Assert.Single(history.ChartsFor(Cluster, _ => "").Resources);
+        Assert.Equal(["a 2", "former 3", "top 4"], gpus.Daily.Series.Select(one => $"{one.Label} {one.Values[^2]}"));
+
+        static QueueUsage UsageOf(string queue, int hours, int ownHours)
+        {
+            var own = new QueueOwnUsage { GpuMilliSeconds = ownHours * 3_600_000 };
+            var day = new QueueUsageDay { Date = "2026-01-02", GpuMilliSeconds = hours * 3_600_000, Own = own };
+            return new() { Metadata = new() { Name = queue }, Days = [day] };
+        }
+    }
+
     private void AddPod(
         string path, string metadata = "labels: {}", string spec = "priority: 0", int gpus = 1, string message = Full)
     {

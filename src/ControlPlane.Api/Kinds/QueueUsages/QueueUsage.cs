@@ -77,6 +77,23 @@ internal sealed record QueueUsageDay
     /// <summary>The parts of the 50 largest users of the queue itself. Only the last 62 days have them.</summary>
     [Field(Since = 7)]
     public IReadOnlyList<QueueUserUsage>? Users { get; init; }
+
+    /// <summary>The part of the queue itself. Absent for a day that began below version level 8.</summary>
+    [Field(Since = 8)]
+    public QueueOwnUsage? Own { get; init; }
+}
+
+/// <summary>The part of a day's usage that belongs to no descendant of the queue.</summary>
+internal sealed record QueueOwnUsage
+{
+    /// <summary>Millicores times seconds.</summary>
+    public long CpuMilliSeconds { get; init; }
+
+    /// <summary>MiB times seconds.</summary>
+    public long MemoryMiBSeconds { get; init; }
+
+    /// <summary>Thousandths of a GPU times seconds.</summary>
+    public long GpuMilliSeconds { get; init; }
 }
 
 /// <summary>The part of a day's usage that one user submitted.</summary>

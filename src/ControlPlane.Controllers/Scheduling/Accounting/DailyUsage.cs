@@ -15,6 +15,7 @@ internal sealed class DailyUsage
 {
     private readonly Dictionary<DateOnly, Amounts> _days = [];
     private readonly Dictionary<string, DailyUsage> _users = [];
+    private DailyUsage? _own;
 
     /// <summary>The end of the last period.</summary>
     public DateTimeOffset End { get; private set; }
@@ -33,6 +34,14 @@ internal sealed class DailyUsage
         }
     }
 
+    /// <summary>Attributes a part of what was added for the same period to the queue's own pods.</summary>
+    public void AddOwn(Amounts held, DateTimeOffset from, DateTimeOffset to)
+    {
+        _own ??= new DailyUsage();
+        _own.Add(held, from, to);
+        Recent.Add(held, from, to);
+    }
+
     /// <summary>Attributes a part of what was added for the same period to users.</summary>
     public void AddUsers(IReadOnlyDictionary<string, Amounts> held, DateTimeOffset from, DateTimeOffset to)
     {
@@ -45,25 +54,39 @@ internal sealed class DailyUsage
     }
 
     /// <summary>Returns the sum of this and the stored days, without the oldest ones beyond the limit.</summary>
-    public ImmutableArray<QueueUsageDay> AddedTo(ImmutableArray<QueueUsageDay> stored)
+    /// <param name="storesOwn">Whether a new day gets <see cref="QueueUsageDay.Own"/>.</param>
+    public ImmutableArray<QueueUsageDay> AddedTo(ImmutableArray<QueueUsageDay> stored, bool storesOwn)
     {
         var byDate = new SortedDictionary<string, QueueUsageDay>(StringComparer.Ordinal);
         foreach (var day in stored) byDate[day.Date] = day;
         foreach (var (day, amounts) in _days)
         {
             var date = UsagePeriod.Format(day);
-            var known = byDate.GetValueOrDefault(date) ?? new QueueUsageDay { Date = date };
+            var known = byDate.GetValueOrDefault(date)
+                ?? new QueueUsageDay { Date = date, Own = storesOwn ? new QueueOwnUsage() : null };
             byDate[date] = known with
             {
                 CpuMilliSeconds = (long)Math.Round(known.CpuMilliSeconds + amounts.CpuMilli),
                 MemoryMiBSeconds = (long)Math.Round(known.MemoryMiBSeconds + amounts.MemoryMiB),
                 GpuMilliSeconds = (long)Math.Round(known.GpuMilliSeconds + amounts.GpuMilli),
                 Users = _users.Count == 0 ? known.Users : UsersOn(day, known.Users ?? []),
+                Own = known.Own is null ? null : OwnOn(day, known.Own),
             };
         }
 
         var older = byDate.Values.SkipLast(QueueUsage.UserDaysMax).Select(day => day with { Users = null });
         return [.. older.Concat(byDate.Values.TakeLast(QueueUsage.UserDaysMax)).TakeLast(QueueUsage.DaysMax)];
+    }
+
+    private QueueOwnUsage OwnOn(DateOnly day, QueueOwnUsage stored)
+    {
+        var amounts = _own?._days.GetValueOrDefault(day) ?? default;
+        return new QueueOwnUsage
+        {
+            CpuMilliSeconds = (long)Math.Round(stored.CpuMilliSeconds + amounts.CpuMilli),
+            MemoryMiBSeconds = (long)Math.Round(stored.MemoryMiBSeconds + amounts.MemoryMiB),
+            GpuMilliSeconds = (long)Math.Round(stored.GpuMilliSeconds + amounts.GpuMilli),
+        };
     }
 
     private List<QueueUserUsage> UsersOn(DateOnly day, IReadOnlyList<QueueUserUsage> stored)

@@ -77,7 +77,7 @@ internal sealed class UsageLedger(ControllerContext context)
 
             account.Open ??= new DailyUsage();
             account.Open.Add(held, now - elapsed, now);
-            account.Open.Recent.Add(own, now - elapsed, now);
+            account.Open.AddOwn(own, now - elapsed, now);
             if (state.HasLevel7) account.Open.Recent.AddPreemptions(preemptedCount - account.PreemptedCount, now);
             account.PreemptedCount = preemptedCount;
             if (_heldByUsers.TryGetValue(queue.Name, out var users)) account.Open.AddUsers(users, now - elapsed, now);
@@ -101,7 +101,7 @@ internal sealed class UsageLedger(ControllerContext context)
             if (account.Closed is null) _accounts.Remove(account.Queue);
         }
 
-        _writing = WriteAsync(due, cancellationToken);
+        _writing = WriteAsync(due, state.HasLevel8, cancellationToken);
     }
 
     // The tree also counts what is held for offers and pending pods.
@@ -172,14 +172,14 @@ internal sealed class UsageLedger(ControllerContext context)
             .ToDictionary(queue => queue.Name, queue => HeldByUsersOf(state, queue));
     }
 
-    private async Task WriteAsync(List<Account> due, CancellationToken cancellationToken)
+    private async Task WriteAsync(List<Account> due, bool storesOwn, CancellationToken cancellationToken)
     {
         foreach (var account in due)
         {
             if (account.Closed is not { } batch) continue;
             try
             {
-                await StoreAsync(account, batch, cancellationToken);
+                await StoreAsync(account, batch, storesOwn, cancellationToken);
                 account.Closed = null;
             }
             catch (ApiException rejection)
@@ -194,7 +194,8 @@ internal sealed class UsageLedger(ControllerContext context)
         }
     }
 
-    private async Task StoreAsync(Account account, DailyUsage batch, CancellationToken cancellationToken)
+    private async Task StoreAsync(
+        Account account, DailyUsage batch, bool storesOwn, CancellationToken cancellationToken)
     {
         var key = new ResourceKey(QueueUsage.Resource, null, account.Queue);
         var stored = await context.Client.FindAsync<QueueUsage>(key, cancellationToken);
@@ -205,14 +206,14 @@ internal sealed class UsageLedger(ControllerContext context)
         if (stored?.UpdateTime is { } last && _startedAt is { } start && start - last <= GapMax)
         {
             gap.Add(account.Inherited, last, start);
-            gap.Recent.Add(account.InheritedOwn, last, start);
+            gap.AddOwn(account.InheritedOwn, last, start);
         }
 
         var usage = stored ?? new QueueUsage { Metadata = new ObjectMeta { Name = account.Queue } };
         usage = usage with
         {
             UpdateTime = batch.End,
-            Days = batch.AddedTo(gap.AddedTo(usage.Days)),
+            Days = batch.AddedTo(gap.AddedTo(usage.Days, storesOwn), storesOwn),
             Intervals = batch.Recent.AddedTo(gap.Recent.AddedTo(usage.Intervals, batch.End), batch.End),
         };
         var body = PlanExecutor.Encode(KindJson.ToDocument(usage));

@@ -92,6 +92,22 @@ public sealed class UsageLedgerTests : IDisposable
     }
 
     [Fact]
+    public async Task Only_a_day_that_begins_at_level_8_has_the_part_of_the_queue_itself()
+    {
+        _cluster.Enable("version-level-7");
+        _cluster.Add(new("own", "parent"));
+        await RunAsync(minutes: 180, step: 60);
+        _cluster.Enable("version-level-8");
+        _cluster.ChangeLeader();
+        await RunAsync(minutes: 48 * 60, step: 60);
+
+        var days = _cluster.Api.Find<QueueUsage>(null, "parent")!.Days;
+        Assert.Null(days[0].Own);
+        Assert.Equal(3000 * 86_400, days[1].CpuMilliSeconds);
+        Assert.Equal(new QueueOwnUsage { CpuMilliSeconds = 1000 * 86_400 }, days[1].Own);
+    }
+
+    [Fact]
     public async Task Nothing_is_stored_below_level_6()
     {
         await RunAsync(minutes: 15);
