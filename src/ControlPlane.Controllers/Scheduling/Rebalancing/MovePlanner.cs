@@ -11,8 +11,8 @@ namespace ControlPlane.Controllers.Scheduling.Rebalancing;
 internal sealed record Move(Pod Pod, string Target, string? Obstacle);
 
 /// <summary>Chooses the replica of a workload to move. Changes nothing.</summary>
-/// <param name="isSettled">Returns whether pods may move to a node.</param>
-internal sealed class MovePlanner(ClusterState state, Func<string, bool> isSettled)
+/// <param name="now">The uptime.</param>
+internal sealed class MovePlanner(ClusterState state, NodeStability stability, TimeSpan now)
 {
     /// <summary>Returns a measure of how much the replicas share nodes. Each useful move lowers it.</summary>
     public static long CrowdingOf(IEnumerable<ScheduledPod> replicas) =>
@@ -35,9 +35,16 @@ internal sealed class MovePlanner(ClusterState state, Func<string, bool> isSettl
         var row = state.Preview(wanted);
         if (row == BestFit.None || !IsBetter(row))
         {
-            // If it fits on one, its own preferences decide against it, or an unsettled node would get it.
-            if (better.Exists(one => wanted.FitsOn(nodes, one))) return null;
-            return new(view, NameOf(better[0]), "that node lacks the capacity; free some, or add a node");
+            var fitting = better.FindIndex(one => wanted.FitsOn(nodes, one));
+            if (fitting < 0)
+            {
+                return new(view, NameOf(better[0]), "that node lacks the capacity; free some, or add a node");
+            }
+
+            // Its own preferences decide against the better nodes, or an unsettled node would get it.
+            if (row == BestFit.None || !stability.IsFlapping(NameOf(row), now)) return null;
+            var obstacle = $"its replacement would go to {NameOf(row)}, which keeps failing; cordon that node";
+            return new(view, NameOf(better[fitting]), obstacle);
         }
 
         if (state.Queues.Tree.FindExceededLimit(queue, wanted.Requests) is var (limited, _))
@@ -50,7 +57,8 @@ internal sealed class MovePlanner(ClusterState state, Func<string, bool> isSettl
         string NameOf(int one) => nodes.AttributesOf(one)!.Name;
 
         bool IsBetter(int one) => wanted.IsAdmittedBy(nodes, one)
-            && counts.GetValueOrDefault(NameOf(one)) + 1 < counts[chosen.NodeName!] && isSettled(NameOf(one));
+            && counts.GetValueOrDefault(NameOf(one)) + 1 < counts[chosen.NodeName!]
+            && stability.IsSettled(NameOf(one), now);
     }
 
     private string? ObstacleOf(Pod pod)

@@ -18,6 +18,10 @@ internal sealed class NodeStability
     public bool IsSettled(string name, TimeSpan now) => _nodes.TryGetValue(name, out var node)
         && now - node.ChangedAt >= (node.IsFlapping ? FlapWindow : SettleTime);
 
+    /// <summary>Returns whether a node is unsettled for hours, because it keeps failing.</summary>
+    public bool IsFlapping(string name, TimeSpan now) =>
+        _nodes.GetValueOrDefault(name)?.IsFlapping == true && !IsSettled(name, now);
+
     public void Observe(CacheChange change, TimeSpan now)
     {
         var name = change.Latest.Name;

@@ -60,7 +60,7 @@ internal sealed class Rebalancer(ControllerContext context)
             if (FailureOf(state, moving, replicas) is { } reason) failed.Add((moving, reason));
         }
 
-        var planner = new MovePlanner(state, name => Nodes.IsSettled(name, now));
+        var planner = new MovePlanner(state, Nodes, now);
         var moves = new List<(Move Move, Workload Workload)>();
         var due = _workloads.Where(one => one.Value.DueAt <= now).OrderBy(one => one.Value.DueAt)
             .Where(one => !busy.Contains(crowded[one.Key].First().Pod.Namespace));

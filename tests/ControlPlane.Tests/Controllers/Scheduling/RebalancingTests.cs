@@ -152,19 +152,35 @@ public sealed class RebalancingTests : IDisposable
     public async Task A_node_that_has_failed_twice_gets_no_replica_for_hours(int failures, string expected)
     {
         await StartAsync();
-        for (var change = 0; change < 2 * failures; change++)
-        {
-            var status = change % 2 == 0 ? "Unknown" : "True";
-            Patch(new(Node.Resource, null, "n1"),
-                $"'status':{{'conditions':[{{'type':'Ready','status':'{status}'}}]}}");
-            await RunAsync(seconds: 20);
-        }
-
+        await FailAsync("n1", failures);
         foreach (var spread in (string[])[expected, "n0 n1"])
         {
             _cluster.Time.Advance(TimeSpan.FromHours(3));
             await RunAsync(seconds: 60);
             Assert.Equal(spread, Spread);
+        }
+    }
+
+    [Fact]
+    public async Task A_failing_node_that_would_get_the_replacement_is_reported()
+    {
+        await StartAsync();
+        await FailAsync("n1", count: 2);
+        _cluster.AddNode("n2");
+        _cluster.Add(new("batch", "team", Cpu: 2), node: "n1");
+        await RunAsync(seconds: 150);
+        await UntilReportedAsync("would go to n1, which keeps failing");
+        Assert.Equal("n0 n0", Spread);
+    }
+
+    private async Task FailAsync(string node, int count)
+    {
+        for (var change = 0; change < 2 * count; change++)
+        {
+            var status = change % 2 == 0 ? "Unknown" : "True";
+            Patch(new(Node.Resource, null, node),
+                $"'status':{{'conditions':[{{'type':'Ready','status':'{status}'}}]}}");
+            await RunAsync(seconds: 20);
         }
     }
 
