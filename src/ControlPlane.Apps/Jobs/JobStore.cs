@@ -63,12 +63,17 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
         (await FindVisibleAsync(new(Queue.Resource, null, Queue.DefaultName), stop)).Object("status", "pool");
 
     /// <summary>Creates a Job and its companions. No pod starts unless all of them exist.</summary>
+    /// <remarks>
+    /// If the process is killed meanwhile, the Job controller fails the Job. It does not create the companions, because
+    /// it has permissions that the user may lack.
+    /// </remarks>
     public async Task<Job> SubmitAsync(JsonObject document, CancellationToken stop)
     {
         var companions = JobManifest.CompanionsOf(document);
         var skips = document.At("metadata", "annotations", JobMarkers.SkippedIndexes) is not null;
         var isStaged = skips || companions.Count > 0;
         document.ObjectOrNew("spec")["suspend"] = isStaged;
+        if (isStaged) document.Metadata().ObjectOrNew("annotations")[JobMarkers.Submitting] = "true";
 
         // Not interrupted, because the user would not know whether the job exists.
         stop.ThrowIfCancellationRequested();
@@ -84,8 +89,10 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
 
             if (skips) await RequireSkippingAsync(job, stop);
             var resume = new JsonObject { ["spec"] = new JsonObject { ["suspend"] = false } };
-            await Client.MergePatchAsync(job.ToKey(), resume, stop);
-            return job;
+            resume.Metadata()["annotations"] = new JsonObject { [JobMarkers.Submitting] = null };
+            var resumed = (await Client.MergePatchAsync(job.ToKey(), resume, stop)).As<Job>();
+            if (resumed.Status.Conditions.All(one => one.Reason != JobMarkers.InterruptedReason)) return job;
+            throw new UserException($"submitting job {job.Metadata.Name} took too long; run the command again");
         }
         catch
         {

@@ -95,7 +95,7 @@ internal static class JobTable
     private static string? MessageOf(JobRow row) => row.State switch
     {
         JobState.Canceled when TaskNotes.CancelerOf(row.Job) is [_, ..] user => $"canceled{user}",
-        JobState.Failed => row.Message ?? TaskNotes.InputFailureOf(row.Job),
+        JobState.Failed => row.Message ?? TaskNotes.FailureWithoutTaskOf(row.Job),
         _ => TaskNotes.WaitOf(row.Job) ?? row.Message,
     };
 

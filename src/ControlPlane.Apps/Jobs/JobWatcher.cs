@@ -196,7 +196,7 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         }
 
         ReportFailures(job);
-        if (TaskNotes.InputFailureOf(job) is { } cause) Report(cause);
+        if (TaskNotes.FailureWithoutTaskOf(job) is { } cause) Report(cause);
         var tasks = job.Indexes.Count > 1 && !job.IsGang ? $": tasks {job.Unfinished}" : "";
         var summary = job.IsCanceled ? $"Job {name} was canceled{TaskNotes.CancelerOf(job)}"
             : $"Job {name} failed{tasks}";

@@ -26,7 +26,8 @@ internal static class TaskNotes
         job.Latest.Metadata.Annotations?.GetValueOrDefault(JobMarkers.Canceled) is { } user and not ("true" or "")
             ? $" by {user}" : "";
 
-    /// <summary>Returns why a job has failed because of another, or null.</summary>
-    public static string? InputFailureOf(SubmittedJob job) =>
-        job.Latest.Status.Conditions.Find("Failed") is { Reason: "InputFailed" } failure ? failure.Message : null;
+    /// <summary>Returns why a job has failed although none of its tasks has, or null.</summary>
+    public static string? FailureWithoutTaskOf(SubmittedJob job) =>
+        job.Latest.Status.Conditions.Find("Failed") is { Reason: "InputFailed" or JobMarkers.InterruptedReason } failure
+            ? failure.Message : null;
 }

@@ -64,6 +64,7 @@ internal sealed class JobSync
         // The other ranks of `job run` often crash once the one that ends the job has exited.
         var early = JobMarkers.NameOf(_job.Metadata) is null ? null : CheckSuccessPolicy();
         var outcome = JobOutcome.FromStatus(_job.Status) ?? early ?? CheckFailure() ?? CheckSuccess()
+            ?? JobGangs.CheckRestart(_job, _counts, _world) ?? _steering.CheckSubmission()
             ?? (_counts.Active.Count == 0 ? _steering.CheckInputs() : null);
         if (outcome is not null) Terminate(outcome);
         else if (IsSuspended) RemoveReleased(_counts.Active);
@@ -170,6 +171,7 @@ internal sealed class JobSync
         RemoveReleased(surplus);
         if (surplus.Count == 0) _steering.Redirect();
         if (surplus.Count == 0 && _counts.Completed.Contains(0)) _steering.StopAwaitingFirstTask();
+        if (surplus.Count == 0) JobGangs.RecordSuccesses(_plan, _job, _counts, _world);
 
         var missing = wanted - active.Count - (_replacesOnlyFailed ? _counts.Terminating.Count : 0);
         if (missing <= 0 || !_world.MayCreate || _steering.AwaitsInput()) return;

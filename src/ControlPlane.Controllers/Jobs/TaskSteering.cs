@@ -12,8 +12,27 @@ internal sealed class TaskSteering(Plan plan, Job job, IReadOnlyList<Pod> pods, 
 {
     private static readonly TimeSpan RecheckInterval = TimeSpan.FromSeconds(2);
 
+    // Longer than the minute for which a client waits for this controller.
+    private static readonly TimeSpan SubmissionTimeout = TimeSpan.FromMinutes(2);
+
     private readonly string _avoided =
         JobMarkers.NameOf(job.Metadata) is null ? "" : AvoidedNodes.Of(pods, world.Now);
+
+    /// <summary>Returns the outcome of a Job whose client was killed before it could resume it, or null.</summary>
+    public JobOutcome? CheckSubmission()
+    {
+        if (job.Metadata.Annotations?.ContainsKey(JobMarkers.Submitting) != true) return null;
+        if (job.Spec.Suspend != true || job.Status.StartTime is not null) return null;
+        var left = job.Metadata.CreationTimestamp + SubmissionTimeout - world.Now;
+        if (left > TimeSpan.Zero)
+        {
+            plan.RequeueAfter(left);
+            return null;
+        }
+
+        var retry = $"controlplane job retry {JobMarkers.NameOf(job.Metadata)} -n {job.Metadata.Namespace}";
+        return new(false, JobMarkers.InterruptedReason, $"its submission was interrupted; to start it, run `{retry}`");
+    }
 
     /// <summary>Returns the outcome of a Job that has an input which is gone or has failed, or null.</summary>
     public JobOutcome? CheckInputs()

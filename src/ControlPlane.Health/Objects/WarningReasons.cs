@@ -75,6 +75,7 @@ internal static class WarningReasons
         [
             "BackoffLimitExceeded", "DeadlineExceeded", "FailedCreate", "FailedDaemonPod", "FailedIndexes",
             "InputFailed", "MaxFailedIndexesExceeded", "PodFailurePolicy", "RolloutBlocked", "ScaleDownBlocked",
+            "SubmissionInterrupted",
         ],
         [nameof(ProblemDetector)] = ["NodeSilent"],
         [nameof(ScheduleProblems)] = ["SchedulesHeld"],

@@ -1,4 +1,6 @@
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PodGroups;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workloads;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
@@ -23,6 +25,9 @@ internal sealed class Gang(ResourceKey key)
     private bool _isRestarting;
     private int _minCount = int.MaxValue;
     private int _heldCount;
+
+    // As its Job has recorded it in a pending pod. A new leader cannot count the succeeded pods that were deleted.
+    private int _recordedSuccessCount;
 
     public ResourceKey Key => key;
 
@@ -132,8 +137,9 @@ internal sealed class Gang(ResourceKey key)
     private int RunningCount =>
         IsComposite ? _children.Count(part => part.IsRunning) : _assigned.Count(pod => !pod.IsTerminating);
 
-    private int SucceededCount =>
-        IsComposite ? _children.Count(part => part.SucceededCount >= part._minCount) : _succeededUids.Count;
+    private int SucceededCount => IsComposite
+        ? _children.Count(part => part.SucceededCount >= part._minCount)
+        : Math.Max(_succeededUids.Count, _recordedSuccessCount);
 
     private bool HasEnough => !IsInCycle && !IsTooDeep && WaitingMemberCount >= MinCount;
 
@@ -157,7 +163,7 @@ internal sealed class Gang(ResourceKey key)
             Together = null;
             WasScheduled = false;
             _isRestarting = false;
-            if (Group is not null) _succeededUids.Clear();
+            if (Group is not null) ForgetSuccesses();
         }
 
         Group = group;
@@ -218,8 +224,12 @@ internal sealed class Gang(ResourceKey key)
             if (hasNode && !pod.IsTerminating) gang._isRestarting = false;
         }
 
+        if (before != SchedulingPhase.Untracked) return;
+        var recorded = JobMarkers.NumberIn(pod.Pod.As<Pod>().Metadata, JobMarkers.SucceededMembers) ?? 0;
+        _recordedSuccessCount = Math.Max(_recordedSuccessCount, recorded);
+
         // This child may fit where its siblings did not.
-        if (before == SchedulingPhase.Untracked && _waiting.Count == MinCount) Parent?.ClearUnschedulable();
+        if (_waiting.Count == MinCount) Parent?.ClearUnschedulable();
     }
 
     /// <summary>Records that one of the gang's pods has finished on its node.</summary>
@@ -283,6 +293,12 @@ internal sealed class Gang(ResourceKey key)
     public void ClearUnschedulable()
     {
         foreach (var gang in SelfAndAncestors) gang._unschedulableAt = default;
+    }
+
+    private void ForgetSuccesses()
+    {
+        _succeededUids.Clear();
+        _recordedSuccessCount = 0;
     }
 
     private GangShape? AddInitialPods(List<ScheduledPod> pods, Predicate<ScheduledPod> canTry)

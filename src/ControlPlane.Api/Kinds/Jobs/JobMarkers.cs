@@ -18,6 +18,12 @@ internal static class JobMarkers
     /// <summary>On a Job: the number of the retry, from 1.</summary>
     public const string Retry = "controlplane.dev/job-retry";
 
+    /// <summary>On a suspended Job: its client has yet to resume it. The Job fails if that takes too long.</summary>
+    public const string Submitting = "controlplane.dev/job-submitting";
+
+    /// <summary>On a pending pod of any Job in a whole gang: how many of the Job's pods have succeeded.</summary>
+    public const string SucceededMembers = "controlplane.dev/succeeded-members";
+
     /// <summary>On a Job: its deadline was set by <c>job cancel</c>. Has the user, or <c>true</c>.</summary>
     public const string Canceled = "controlplane.dev/job-canceled";
 
@@ -56,6 +62,9 @@ internal static class JobMarkers
 
     /// <summary>Why a Job replaces a waiting pod: the nodes that it avoids have changed.</summary>
     public const string RedirectedReason = "AvoidedNodesChanged";
+
+    /// <summary>Why a Job fails that is still <see cref="Submitting"/>.</summary>
+    public const string InterruptedReason = "SubmissionInterrupted";
 
     /// <summary>The reason of the events about a task's files that <c>job run</c> prints.</summary>
     public const string TaskEventReason = "TaskFiles";

@@ -71,6 +71,25 @@ public sealed partial class AgingClusterTests
         Assert.Equal(3, cluster.Running("rank").Count);
     }
 
+    [Fact]
+    public async Task A_new_leader_restarts_a_gang_whose_succeeded_member_was_deleted()
+    {
+        using var cluster = await RunningGangAsync(nodeCount: 3, size: 3);
+        SetPhase(cluster, cluster.Running("rank")[0], PodPhase.Succeeded);
+        foreach (var pod in cluster.Pods.ToList()) cluster.Remove(pod);
+        await cluster.SettleAsync();
+        cluster.ChangeLeader();
+        cluster.Add(Rank with { IsGang = true }, 2);
+        await cluster.SettleAsync();
+        Assert.Empty(cluster.Running("rank"));
+
+        var record = Given.Parse($"{{'metadata':{{'annotations':{{'{JobMarkers.SucceededMembers}':'1'}}}}}}");
+        cluster.Api.Patch(SteppedCluster.KeyOf(cluster.Pods[0]), record);
+        await cluster.SettleAsync();
+
+        Assert.Equal(2, cluster.Running("rank").Count);
+    }
+
     [Theory]
     [InlineData(0, 3)]
     [InlineData(3, 24, Explicit = true, Traits = ["Speed", "Slow"])]
