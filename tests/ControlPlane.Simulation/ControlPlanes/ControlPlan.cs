@@ -31,6 +31,9 @@ internal sealed record ControlPlan
     /// <summary>Whether Workflows run, and the leader also crashes right after their writes.</summary>
     public bool HasWorkflows { get; init; }
 
+    /// <summary>Whether nodes have GPUs and are drained, and more tenants add services, gangs and releases.</summary>
+    public bool IsMixed { get; init; }
+
     public LateFeatures LateFeatures { get; init; } = LateFeatures.None;
 
     public static ControlPlan Generate(SeededRandom random) => new()
@@ -54,6 +57,7 @@ internal sealed record ControlPlan
             FaultInterval > TimeSpan.Zero ? $"a fault every {FaultInterval.TotalSeconds:F0} s" : null,
             HasClockJumps ? "clock jumps" : null,
             HasWorkflows ? "crashes between workflow steps" : null,
+            IsMixed ? "drains" : null,
             LateFeatures.Features.Count > 0 ? $"{LateFeatures}" : null,
         ];
         return $"{NodeCount} nodes, latency ≤ {LatencyMillisecondsMax} ms, {FaultDuration.TotalSeconds:F0} s of faults; "

@@ -1,6 +1,7 @@
 using System.Globalization;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -52,12 +53,14 @@ internal sealed class ControlWorld
     private readonly bool _keepsLog;
     private readonly SilenceFaults? _silence;
     private SimulatedServer? _leader, _follower;
+    private ReleaseTenant? _releases;
     private Task _prepared = Task.CompletedTask;
     private Task _worked = Task.CompletedTask;
     private Task _framework = Task.CompletedTask;
     private Task _faults = Task.CompletedTask;
     private Task _crash = Task.CompletedTask;
     private TimeSpan _nextPoll;
+    private TimeSpan _readAt;
     private TimeSpan? _idleSince;
     private string? _missing;
     private int _loggedCount;
@@ -71,13 +74,16 @@ internal sealed class ControlWorld
         _keepsLog = keepsLog;
         _random = new SeededRandom(seed);
         Plan = ControlPlan.Generate(_random) with { HasWorkflows = seed % 3 == 2, HasBorrowers = seed % 4 == 3 };
-        Plan = Plan with { LateFeatures = LateFeatures.Generate(seed, Plan.FaultDuration) };
+        Plan = Plan with { IsMixed = seed % 4 == 0, LateFeatures = LateFeatures.Generate(seed, Plan.FaultDuration) };
         _pipeline = new ApiPipeline(
             _store, KindTable.Served, _time, new SeededIds(_random), _nodeLoss, NullLogger.Instance);
         _api = new InProcessClient(_pipeline);
         for (var number = 0; number < Plan.NodeCount; number++)
         {
-            _machines.Add(new SimulatedHost(number, directories[number], _api, _time, _random, _nodeLoss, Log));
+            _machines.Add(new SimulatedHost(number, directories[number], _api, _time, _random, _nodeLoss, Log)
+            {
+                IsMixed = Plan.IsMixed,
+            });
         }
 
         // Pings wake the leader every second, which would slow down all seeds.
@@ -109,6 +115,7 @@ internal sealed class ControlWorld
         if (_bug is not null) throw _bug;
         Guarantee.That(_follower?.HasWrittenAsFollower != true, this, static _ => "a follower tries to write");
         var progressCount = _ledger.Workflows.ProgressCount;
+        if (Plan.IsMixed) CheckGangs();
         _ledger.Read(_store.Latest);
         foreach (var task in (Task[])[_prepared, _worked, _framework, _faults, _crash, _pipeline.Feeds.Completion])
         {
@@ -121,6 +128,15 @@ internal sealed class ControlWorld
         if (_time.Elapsed >= _nextPoll && !Poll()) return false;
         _time.Advance(_nextPoll);
         return true;
+    }
+
+    // A gang that has lost a member while the feature was off is not stopped afterward.
+    private void CheckGangs()
+    {
+        if (Plan.LateFeatures.Features.Contains(ClusterFeature.WholeGangs)) return;
+        var canLeaderAct = _leader?.Line is { IsDead: false, IsCut: false } line && line.StalledUntil <= _readAt;
+        _ledger.Gangs.Advance(_time.Elapsed - _readAt, canLeaderAct);
+        _readAt = _time.Elapsed;
     }
 
     // No time has passed since the write, so the leader has not even received its response.
@@ -152,8 +168,6 @@ internal sealed class ControlWorld
             await Plan.LateFeatures.RemoveAsync(_api);
             foreach (var machine in _machines) machine.Start();
             Lead();
-            Task EvictAsync(ResourceKey pod) =>
-                _pipeline.EvictAsync(pod, new(Caller.Server, null, null, null, null, DryRun: false, []), default);
             _worked = new Tenant(_api, EvictAsync, _time, _random, Log)
                 .WorkAsync(Plan.FaultDuration, Plan.HasWorkflows);
             if (Plan.HasBorrowers)
@@ -162,6 +176,7 @@ internal sealed class ControlWorld
                     _worked, new BorrowerTenant(_api, _machines, _time, _random).WorkAsync(Plan.FaultDuration));
             }
 
+            if (Plan.IsMixed) _worked = Task.WhenAll(_worked, RunMixedTenantsAsync());
             _worked = Task.WhenAll(_worked, Plan.LateFeatures.EnableLaterAsync(_api, _time, Log));
             _faults = InjectFaultsAsync();
             if (_silence is not null) _faults = Task.WhenAll(_faults, _silence.FollowAsync(_faults));
@@ -173,6 +188,22 @@ internal sealed class ControlWorld
         });
         _nextPoll = PollInterval;
     }
+
+    private Task RunMixedTenantsAsync()
+    {
+        var client = ClientOf("default");
+        _releases = new ReleaseTenant(_api, client, _random);
+        return Task.WhenAll(
+            _releases.WorkAsync(Plan.FaultDuration),
+            new ServiceTenant(client, _random).WorkAsync(Plan.FaultDuration),
+            new GpuTenant(ClientOf, Plan.NodeCount, _random).WorkAsync(Plan.FaultDuration),
+            new NodeDrainer(_api, client, EvictAsync, _time, _random).WorkAsync(Plan.FaultDuration, _machines));
+
+        TenantClient ClientOf(string @namespace) => new(_api, @namespace, _time, _random, Log);
+    }
+
+    private Task EvictAsync(ResourceKey pod) =>
+        _pipeline.EvictAsync(pod, new(Caller.Server, null, null, null, null, DryRun: false, []), default);
 
     /// <summary>Checks for convergence. Returns true if the run continues.</summary>
     private bool Poll()
@@ -186,7 +217,8 @@ internal sealed class ControlWorld
         _ledger.ClearWritten();
         _loggedCount = 0;
         _missing = _framework.IsCompleted
-            ? ConvergenceCheck.Missing(_store.Latest, Plan.NodeCount) : "the framework still waits for an update";
+            ? ConvergenceCheck.Missing(_store.Latest, Plan.NodeCount) ?? _releases?.Missing(_store.Latest)
+            : "the framework still waits for an update";
         if (_idleSince is { } since)
         {
             Guarantee.That(busy is null, busy, static busy => $"the cluster has converged but still writes: {busy}");
@@ -225,9 +257,11 @@ internal sealed class ControlWorld
 
     private static bool IsUsage(string written) => written.Contains("/queueusages/");
 
-    // An idle cluster only writes node heartbeats and the queues' usage, and deletes expired events.
+    // An idle cluster only writes node heartbeats and the queues' usage, and deletes expired events. No proxy ever
+    // reports here, so the Ingress repeats its event about that.
     private static bool IsWork(string written) =>
         !written.Contains("/leases/") && !written.Contains("/core/nodes/") && !IsUsage(written)
+        && !written.Contains($"/events/default/{ServiceTenant.Ingress}.")
         && !written.StartsWith("deleted /registry/core/events/", StringComparison.Ordinal);
 
     private void Lead()
@@ -242,7 +276,7 @@ internal sealed class ControlWorld
     {
         var server = new SimulatedServer(
             _api, _store, _time, _random, _nodeLoss, new LineLogger(OnLogLine, OnControllerError),
-            servesMesos: Plan.HasFramework, pings: _silence?.OfLeader);
+            servesMesos: Plan.HasFramework, pings: _silence?.OfLeader, recoversReleases: Plan.IsMixed);
         Degrade(server.Line);
         return server;
     }

@@ -1,10 +1,13 @@
 using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
@@ -28,9 +31,12 @@ internal static class ConvergenceCheck
         var owners = jobs.Select(job => job.Metadata.Uid).Concat(sets.Select(set => set.Metadata.Uid))
             .Concat(deployments.Select(deployment => deployment.Metadata.Uid))
             .Concat(runs.Select(run => run.Metadata.Uid))
+            .Concat(All<StatefulSet>(view).Select(set => set.Metadata.Uid))
+            .Concat(All<DaemonSet>(view).Select(set => set.Metadata.Uid))
+            .Concat(All<Service>(view).Select(service => service.Metadata.Uid))
             .Concat(All<CronJob>(view).Select(cronJob => cronJob.Metadata.Uid)).ToHashSet();
         var owned = pods.Select(pod => pod.Metadata).Concat(jobs.Select(job => job.Metadata))
-            .Concat(sets.Select(set => set.Metadata));
+            .Concat(sets.Select(set => set.Metadata)).Concat(All<EndpointSlice>(view).Select(slice => slice.Metadata));
         if (nodes.Count(node => node.IsReady) != nodeCount)
         {
             return $"{nodes.Count(node => node.IsReady)} of {nodeCount} nodes are ready";
@@ -90,10 +96,10 @@ internal static class ConvergenceCheck
 
         return pods.FirstOrDefault(pod => !pod.IsFinished && !pod.IsReady) is { } waiting
             ? $"pod {waiting.Metadata.Name} is not ready"
-            : null;
+            : ServiceConvergence.Missing(view, pods.FindAll(pod => pod.IsAlive && pod.IsReady), nodeCount);
     }
 
-    private static List<T> All<T>(StoreView view)
+    public static List<T> All<T>(StoreView view)
         where T : class, IResource<T>
     {
         var prefix = ObjectKeys.Prefix(T.Resource, null);

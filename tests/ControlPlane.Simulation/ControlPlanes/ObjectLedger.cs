@@ -3,6 +3,7 @@ using System.Text;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
@@ -47,6 +48,9 @@ internal sealed class ObjectLedger
     private readonly string _offerPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Offer.Resource, null));
     private readonly string _jobPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Job.Resource, null));
     private readonly string _runPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(WorkflowRun.Resource, null));
+    private readonly string _gangPrefix =
+        Encoding.UTF8.GetString(ObjectKeys.Prefix(PodGroup.Resource, GpuTenant.GangNamespace));
+    private readonly IdentityLedger _identities = new();
     private Revision _read;
     private Fingerprint _fingerprint;
 
@@ -54,6 +58,8 @@ internal sealed class ObjectLedger
     public ulong RunFingerprint => _fingerprint.Value;
 
     public WorkflowLedger Workflows { get; } = new();
+
+    public GangLedger Gangs { get; } = new();
 
     public int WriteCount { get; private set; }
 
@@ -96,9 +102,9 @@ internal sealed class ObjectLedger
 
     private static string SlotOf(Job job) => job.Metadata.Annotations?.GetValueOrDefault(ScheduledAnnotation) ?? "";
 
-    private static int MilliCpuOf(Pod pod) => pod.Spec.Containers.Sum(
-        container => int.Parse(container.Resources!.Requests!["cpu"].TrimEnd('m'), CultureInfo.InvariantCulture)
-            * (container.Resources.Requests["cpu"].EndsWith('m') ? 1 : 1_000));
+    private static int AmountOf(Pod pod, string resource, int unit = 1) => pod.Spec.Containers
+        .Select(container => container.Resources?.Requests?.GetValueOrDefault(resource) ?? "0")
+        .Sum(text => int.Parse(text.TrimEnd('m'), CultureInfo.InvariantCulture) * (text.EndsWith('m') ? 1 : unit));
 
     private void Check(Change change)
     {
@@ -127,6 +133,12 @@ internal sealed class ObjectLedger
         {
             CheckPod(key, change);
             if (_pods.GetValueOrDefault(key) is { } pod) Written[^1] += StateOf(pod);
+        }
+
+        if (key.StartsWith(_gangPrefix, StringComparison.Ordinal) && change is { Previous: null, Current: { } made })
+        {
+            var group = StoredObjects.ToObject(PodGroup.Resource, made).As<PodGroup>();
+            Gangs.Add(group.Metadata.Name, group.Spec.MinCount);
         }
 
         if (key.StartsWith(_jobPrefix, StringComparison.Ordinal) && change.Current is { } job)
@@ -172,6 +184,7 @@ internal sealed class ObjectLedger
         {
             if (before is null) return;
             Workflows.Outcomes.ObservePod(before, isRemoved: true);
+            Gangs.Observe(before, isRemoved: true);
             // The pod was terminating and only waited for its finalizer.
             CountRelease(before);
             return;
@@ -179,6 +192,8 @@ internal sealed class ObjectLedger
 
         var pod = StoredObjects.ToObject(Pod.Resource, current).As<Pod>();
         Workflows.Outcomes.ObservePod(pod, isRemoved: false);
+        Gangs.Observe(pod, isRemoved: false);
+        _identities.Observe(pod);
         var offer = pod.Metadata.Annotations?.GetValueOrDefault(Offer.Annotation);
         if (pod.IsBound && before?.IsBound != true && (offer is null ? HasTwoLeaders : _offeredByTwo.Contains(offer)))
         {
@@ -222,6 +237,15 @@ internal sealed class ObjectLedger
         _pods[key] = pod;
         BorrowerCheck.Check(pod, before, _pods.Values.Where(other => !_boundByTwo.Contains(other.Metadata.Uid)));
         if (pod.IsBound && !pod.IsFinished) CheckCapacity(pod.Spec.NodeName!);
+        if (before is null && pod.Metadata.Namespace == GpuTenant.QuotaNamespace) CheckQuota();
+    }
+
+    private void CheckQuota()
+    {
+        var used = _pods.Values.Where(pod => pod.Metadata.Namespace == GpuTenant.QuotaNamespace && pod.IsAlive)
+            .Sum(pod => AmountOf(pod, GpuTenant.Gpu));
+        Guarantee.That(used <= GpuTenant.QuotaGpus, used,
+            static used => $"a quota of {GpuTenant.QuotaGpus} GPUs admits pods with {used}");
     }
 
     // A pod that was lost in another way still counts, because the disruption controller may not have seen that yet.
@@ -265,12 +289,17 @@ internal sealed class ObjectLedger
     private void CheckCapacity(string node)
     {
         var used = 0;
+        var gpuCount = 0;
         foreach (var pod in _pods.Values)
         {
             if (pod.Spec.NodeName != node || pod.IsFinished || _boundByTwo.Contains(pod.Metadata.Uid)) continue;
-            if (!Reclaiming.IsRevocable(pod)) used += MilliCpuOf(pod);
+            if (!Reclaiming.IsRevocable(pod)) used += AmountOf(pod, "cpu", unit: 1_000);
+            gpuCount += AmountOf(pod, GpuTenant.Gpu);
         }
 
+        Guarantee.That(
+            gpuCount <= SimulatedHost.GpuCount, (node, gpuCount),
+            static at => $"node {at.node} has {SimulatedHost.GpuCount} GPUs, and pods with {at.gpuCount}");
         Guarantee.That(
             used <= SimulatedHost.Capacity, (node, used),
             static at => $"node {at.node} has {SimulatedHost.Capacity}m of CPU, and pods of {at.used}m");

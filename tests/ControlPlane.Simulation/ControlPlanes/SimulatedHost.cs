@@ -1,8 +1,11 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Simulation.ControlPlanes;
@@ -15,7 +18,16 @@ internal sealed class SimulatedHost(
     /// <summary>The CPU capacity in millicores.</summary>
     public const int Capacity = 4_000;
 
+    public const int GpuCount = 2;
+
+    private static readonly ImmutableDictionary<string, string> IngressLabels =
+        ImmutableDictionary<string, string>.Empty
+            .Add(BuiltInIngress.NodeLabel, "true").Add(RuntimeLabels.Runtime, "process");
+
     private AgentHost? _agent;
+
+    /// <summary>Whether the node has GPUs, runs the ingress proxy's pod, and gives each pod an address.</summary>
+    public bool IsMixed { get; init; }
 
     public FaultyApiClient? Line { get; private set; }
 
@@ -33,7 +45,10 @@ internal sealed class SimulatedHost(
             DataDirectory = directory,
             NodeName = string.Create(CultureInfo.InvariantCulture, $"m{number}"),
             Runtime = AgentRuntime.Simulated,
-            SimulatedCapacity = NodeCapacity.Parse("cpu=4,memory=64Gi,pods=20"),
+            SimulatedCapacity = NodeCapacity.Parse(
+                IsMixed ? $"cpu=4,memory=64Gi,pods=32,{GpuTenant.Gpu}={GpuCount}" : "cpu=4,memory=64Gi,pods=20"),
+            SimulatedPodAddress = IsMixed ? AddressOf : null,
+            Labels = IsMixed ? IngressLabels : ImmutableDictionary<string, string>.Empty,
             NodeGracePeriod = nodeLoss.GracePeriod,
             Time = time,
             Random = new Random((int)(random.Next() >> 33)),
@@ -50,4 +65,6 @@ internal sealed class SimulatedHost(
         Line!.IsDead = true;
         _ = agent.DisposeAsync().AsTask();
     }
+
+    private static string AddressOf(Pod pod) => $"10.{string.Join('.', Convert.FromHexString(pod.Metadata.Uid[..6]))}";
 }

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Clients;
+using ControlPlane.Apps.Locking;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
@@ -25,7 +26,8 @@ internal sealed class SimulatedServer
 
     public SimulatedServer(
         InProcessClient api, LocalStore store, SimulatedTime time, SeededRandom random, NodeLossTimes nodeLoss,
-        ILogger logger, int latencyMillisecondsMax = 2, bool servesMesos = false, SimulatedPings? pings = null)
+        ILogger logger, int latencyMillisecondsMax = 2, bool servesMesos = false, SimulatedPings? pings = null,
+        bool recoversReleases = false)
     {
         _store = store;
         Line = new FaultyApiClient(api, time, random)
@@ -43,6 +45,7 @@ internal sealed class SimulatedServer
             Random = new Random((int)(random.Next() >> 33)),
         };
         List<Func<ControllerContext, IController>> others = [static context => new SchedulingLoop(context)];
+        if (recoversReleases) others.Add(static context => new ReleaseController(context));
         if (servesMesos) others.Add(context => Mesos = new(context));
         var caches = new SharedCaches(Line, time, logger, options.Random);
         var runtime = new ControllerRuntime(Line, options, time, logger, [.. others])
