@@ -24,20 +24,22 @@ internal static class ClaimGuard
 {
     public const string Flag = "--delete-claims";
 
-    /// <summary>Names the bound claims in the data directories. Without a cluster, it only warns.</summary>
+    /// <summary>Names the bound claims in the data directories.</summary>
+    /// <returns>False if the volumes must stay, because no server can confirm that they are unused.</returns>
     /// <exception cref="UserException">A workload uses one, and <paramref name="isForced"/> is false.</exception>
-    public static async Task CheckAsync(List<string> paths, bool isForced, Terminal terminal, CancellationToken stop)
+    public static async Task<bool> CheckAsync(
+        List<string> paths, bool isForced, Terminal terminal, CancellationToken stop)
     {
         var agent = paths.Find(path => Directory.Exists(Path.Combine(path, "volumes")));
-        if (agent is null) return;
+        if (agent is null) return true;
         var handles = new DirectoryInfo(Path.Combine(agent, "volumes")).EnumerateDirectories()
             .Select(directory => directory.Name).ToHashSet();
-        if (handles.Count == 0) return;
+        if (handles.Count == 0) return true;
 
         // The cluster's claims may then be those of the original, or its servers be at other addresses.
         if (agent == SetupState.AgentDirectory && SetupState.Find() is { HoldsAddress: false } host)
         {
-            if (isForced) return;
+            if (isForced) return true;
             throw new UserException("nothing was deleted, because this host has volumes but lacks its address "
                 + host.Address, "If it was renumbered, first run: controlplane setup --node-ip ADDRESS",
                 $"If it is a copy, add {Flag}, which deletes only the files on this host");
@@ -52,13 +54,17 @@ internal static class ClaimGuard
             var config = KubeConfig.Load(file).Resolve();
             config = config with { Servers = [.. config.Servers.Union(CachedServersOf(agent))] };
             using var cluster = new Cluster(config, null, terminal);
-            if (server is not null && await HasOneServerAsync(cluster, stop)) return;
+            if (server is not null && await HasOneServerAsync(cluster, stop)) return true;
             claims = await FindAsync(cluster.Client, handles, stop);
         }
         catch (Exception failure) when (failure is IOException or ApiException or KubeConfigException or JsonException)
         {
             terminal.Error.WriteLine($"warning: cannot check whether {agent}/volumes is in use: {failure.Message}");
-            return;
+            var isOnlyServer = server is not null && CachedServersOf(agent).Count() == 1;
+            if (isForced || isOnlyServer) return true;
+            terminal.Error.WriteLine($"warning: the volumes are kept, because {Flag} is not given. Once you no longer "
+                + $"need their data, delete {agent}/volumes and {agent}/volume-records");
+            return false;
         }
 
         foreach (var (claim, use) in claims)
@@ -68,7 +74,7 @@ internal static class ClaimGuard
 
         var moves = claims.Where(one => one.Use is not null)
             .Select(one => $"  controlplane volume move -n {one.Claim.Replace('/', ' ')}").ToList();
-        if (isForced || moves.Count == 0) return;
+        if (isForced || moves.Count == 0) return true;
         throw new UserException("nothing was deleted, because the cluster needs claims on this host",
             ["While its agent runs, move them:", .. moves, $"To delete their data anyway, add {Flag}"]);
     }

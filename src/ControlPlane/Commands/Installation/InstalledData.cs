@@ -57,11 +57,12 @@ internal sealed class InstalledData(string path) : IDisposable
 
     /// <summary>Deletes the data, and the directory if that leaves it empty.</summary>
     /// <returns>The names of the entries that remain.</returns>
-    public List<string> Delete()
+    public List<string> Delete(bool keepsVolumes)
     {
         string[] serverEntries = IsServer ? [.. ReplacedEntries(), .. ServerEntries] : [];
         string[] entries = [.. IsAgent(path) ? AgentEntries : [], .. serverEntries];
-        foreach (var entry in entries) AgentCleanup.Delete(Path.Combine(path, entry));
+        string[] kept = keepsVolumes ? ["volumes", "volume-records"] : [];
+        foreach (var entry in entries.Except(kept)) AgentCleanup.Delete(Path.Combine(path, entry));
         List<string> rest = [.. new DirectoryInfo(path).GetFileSystemInfos().Select(entry => entry.Name).Order()];
         if (rest is not ([] or [".gitignore"])) return rest;
         File.Delete(Path.Combine(path, ".gitignore"));

@@ -45,9 +45,11 @@ internal static class UninstallCommand
             var socket = (parsed.GetValue(runtime) ?? units.FirstOrDefault()?.Runtime) is { } chosen
                 ? AgentFlags.Runtime.Parse(chosen).Socket : null;
             var setup = parsed.GetValue(delete) && parsed.GetValue(data) is null ? SetupState.Find() : null;
+            var deletion = Deletion.None;
             if (parsed.GetValue(delete))
             {
-                await ClaimGuard.CheckAsync(paths, parsed.GetValue(deleteClaims), terminal, stop);
+                var mayDelete = await ClaimGuard.CheckAsync(paths, parsed.GetValue(deleteClaims), terminal, stop);
+                deletion = mayDelete ? Deletion.All : Deletion.ExceptVolumes;
                 var deleted = setup is null ? paths : paths.Concat(SetupState.FindCopies());
                 await confirmation.RequireAsync(parsed, $"all data in {string.Join(" and ", deleted)}", stop);
             }
@@ -61,7 +63,7 @@ internal static class UninstallCommand
             {
                 using var directory = new InstalledData(path);
                 if (!directory.IsRecognized) terminal.Out.WriteLine($"Skipped {path}: not a data directory");
-                else await CleanAsync(directory, socket, parsed.GetValue(delete), terminal, stop);
+                else await CleanAsync(directory, socket, deletion, terminal, stop);
             }
 
             // Delete the units last, so that a repeat after a failure still finds the data directories.
@@ -107,7 +109,7 @@ internal static class UninstallCommand
     }
 
     private static async Task CleanAsync(
-        InstalledData directory, string? socket, bool deletesData, Terminal terminal, CancellationToken stop)
+        InstalledData directory, string? socket, Deletion deletion, Terminal terminal, CancellationToken stop)
     {
         directory.Lock();
         if (directory.AgentDirectory is { } agent)
@@ -118,15 +120,22 @@ internal static class UninstallCommand
         }
 
         var path = directory.FullPath;
-        if (!deletesData)
+        if (deletion == Deletion.None)
         {
             var flags = Path.GetDirectoryName(path) == SetupState.Root ? "--delete-data" : "--data and --delete-data";
             terminal.Out.WriteLine($"Kept {path}. To delete it, run this with {flags}");
             return;
         }
 
-        var kept = directory.Delete();
+        var kept = directory.Delete(keepsVolumes: deletion == Deletion.ExceptVolumes);
         terminal.Out.WriteLine(
             kept.Count > 0 ? $"Deleted the data in {path}; kept {string.Join(", ", kept)}" : $"Deleted {path}");
+    }
+
+    private enum Deletion
+    {
+        None,
+        ExceptVolumes,
+        All,
     }
 }
