@@ -110,7 +110,7 @@ internal static class ComposeContainer
 
     private static void ReadPrivileges(ImportedContainer main, SourceField service)
     {
-        main.SetUserByNameOrId(service["user"]);
+        main.SetUser(service["user"]);
         main.Json.Set("securityContext.privileged", service["privileged"].Flag)
             .Set("securityContext.readOnlyRootFilesystem", service["read_only"].Flag);
         foreach (var name in service["cap_add"].Texts) main.ChangeCapability("add", name);

@@ -48,6 +48,7 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
             if (tmpfs.Required.Contains(':')) tmpfs.Warn("left out: its options");
         }
 
+        KeepDatabaseVolume(service);
         if (service["shm_size"].SizeBytes() is { } size) MountMemory("/dev/shm", size);
         foreach (var secret in service["secrets"].Items) ReadFile(secret, project["secrets"], isSecret: true);
         foreach (var config in service["configs"].Items) ReadFile(config, project["configs"], isSecret: false);
@@ -56,6 +57,27 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
         var files = string.Concat(_manifests.Where(one => !one.Has("spec")).Select(file => file.ToJsonString()));
         if (files.Length > 0) main.Pod.Annotations[FilesHash] = HashOf(files);
         return _manifests;
+    }
+
+    // Compose keeps an image's VOLUME through updates. An import reads no image, but knows the official databases.
+    private void KeepDatabaseVolume(SourceField service)
+    {
+        var image = DatabaseImage().Match(main.Json.Text("image"));
+        if (!image.Success || service["volumes_from"].Exists) return;
+        var program = main.Json.Texts("command").Concat(main.Json.Texts("args")).FirstOrDefault();
+        var isServer = program is null or ['-', ..] or "postgres" or "mysqld" or "mariadbd" or "mongod";
+        if (!isServer || main.Json.Items("env").Any(variable => variable.Text("name") == "PGDATA")) return;
+        var isBefore18 = int.TryParse(image.Groups["major"].Value, out var major) && major < 18;
+        var path = image.Groups["name"].Value switch
+        {
+            "postgres" => isBefore18 ? "/var/lib/postgresql/data" : "/var/lib/postgresql",
+            "mongo" => "/data/db",
+            _ => "/var/lib/mysql",
+        };
+        var targets = main.Json.Items("volumeMounts").Select(mount => $"{mount.Text("mountPath").TrimEnd('/')}/");
+        if (targets.Any(target => target.StartsWith($"{path}/") || $"{path}/".StartsWith(target))) return;
+        Mount(service["image"], "", path, isReadOnly: false);
+        if (isSingle) service["image"].Warn($"its VOLUME {path} is stored in a claim");
     }
 
     private void ReadVolume(SourceField volume)
@@ -314,6 +336,9 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
 
     [GeneratedRegex(@"^[^#\n]*\b127\.0\.0\.11\b", RegexOptions.Multiline)]
     private static partial Regex DockerResolver();
+
+    [GeneratedRegex(@"^(docker\.io/)?(library/)?(?<name>postgres|mysql|mariadb|mongo)(:(?<major>[0-9]+)|:|@|\z)")]
+    private static partial Regex DatabaseImage();
 
     private static string NameOf(SourceField declared) => NameFor(GivenNameOf(declared) ?? declared.Name);
 

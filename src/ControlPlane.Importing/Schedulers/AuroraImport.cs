@@ -27,6 +27,11 @@ internal sealed partial class AuroraImport
     {
         ReadHealthCheck(ReadProcesses(), _job["health_check_config"]);
         _pod.UseHostNetwork();
+        if (_job["role"].Text is { } role and not "root")
+        {
+            _job["role"].ReportLoss($"the user {role}; set its ID as securityContext.runAsUser, or it may run as root");
+        }
+
         foreach (var constraint in _job["constraints"].Members) ReadConstraint(constraint);
         _job["tier"].LeaveOut("apply it to a namespace whose queue has the tier that you want");
         if (_job["announce"].Exists) AddPort(_job["announce"]["primary_port"].Text ?? "http");

@@ -257,6 +257,24 @@ public sealed class ComposeTests : IDisposable
             Assert.Single(await api.WarningsOfAsync(Service.Resource, service)));
     }
 
+    [Theory]
+    [InlineData("image: 'postgres:16-alpine'", "/var/lib/postgresql/data")]
+    [InlineData("image: postgres", "/var/lib/postgresql")]
+    [InlineData("image: 'docker.io/library/mariadb:11', volumes: [/backups]", "/backups /var/lib/mysql")]
+    [InlineData("image: mongo, volumes: [/data]", "/data")]
+    [InlineData("image: postgres, volumes: [/var/lib/postgresql/data]", "/var/lib/postgresql/data")]
+    [InlineData("image: mysql, tmpfs: [/var/lib/mysql]", "")]
+    [InlineData("image: postgres, command: psql", "")]
+    [InlineData("image: mongo-express", "")]
+    public void The_data_of_an_official_database_image_is_stored_in_a_claim(string service, string expected)
+    {
+        var spec = PodOf("db", Import($"services: {{db: {{{service}}}}}")).Object("spec");
+        var claims = spec.Items("volumes").Where(one => one.Has("persistentVolumeClaim"));
+        var mounts = spec.Items("containers").Single().Items("volumeMounts")
+            .Where(mount => claims.Any(claim => claim.Text("name") == mount.Text("name")));
+        Assert.Equal(expected, string.Join(' ', mounts.Select(mount => mount.Text("mountPath"))));
+    }
+
     [Fact]
     public void A_user_name_and_a_start_period_are_kept_and_health_does_not_close_a_port()
     {

@@ -115,6 +115,20 @@ public sealed class ImporterTests
         Assert.Contains(cause, Assert.Single(Import(YamlDocuments.Read(input, "input")[0].Root).Errors));
 
     [Theory]
+    [InlineData("user: web", "", """{"runAsNonRoot":true}""")]
+    [InlineData("user: '7:staff'", "", """{"runAsUser":7}""")]
+    [InlineData("user: web, container: {docker: {image: i}}", "web", null)]
+    [InlineData("user: root, container: {docker: {image: i, parameters: [{key: user, value: web}]}}", "web", null)]
+    public void A_named_user_does_not_become_root(string fields, string annotation, string? security)
+    {
+        var result = Import(YamlDocuments.Read($"{{id: a, cmd: x, {fields}}}", "input")[0].Root);
+        var workload = result.Manifests.Single(one => one.Text("kind") == "Deployment");
+        Assert.Equal(annotation,
+            workload.Text("spec", "template", "metadata", "annotations", "controlplane.dev/run-as-user"));
+        Assert.Equal(security, ContainerOf(workload)["securityContext"]?.ToJsonString());
+    }
+
+    [Theory]
     [InlineData("2100-03-11T17:25:00Z", "America/Los_Angeles", "2100-03-12T01:25:00Z")]
     [InlineData("2100-07-11T17:25:00.000+02:00", "PST", "2100-07-12T00:25:00Z")]
     [InlineData("2100-03-11T17:25:00-0500", "GMT+8", "2100-03-11T09:25:00Z")]
