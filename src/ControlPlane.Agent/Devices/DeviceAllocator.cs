@@ -98,6 +98,7 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
     {
         var own = Load(uid);
         if (own.Exists(one => one.Container == request.Container && one.Resource == request.Resource)) return;
+        if (request.Resource == NodeTable.GpuName) RequireKnownGpuUsers();
         var ids = await ChooseAsync(request, own.FindAll(one => one.Resource == request.Resource), plugin, call);
         var wanted = new DeviceIds { Ids = { ids } };
         var grants = await plugin.Client.AllocateAsync(new() { Containers = { wanted } }, call);
@@ -138,6 +139,23 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
             : (await plugin.Client.GetPreferredAllocationAsync(new() { Containers = { choice } }, call))
                 .Containers.SelectMany(one => one.Ids).Intersect(available);
         return [.. reused.Union(preferred).Union(available).Take(request.Count)];
+    }
+
+    // The agent cannot translate the indexes that it assigned itself into a plug-in's IDs, so any GPU may be busy.
+    private void RequireKnownGpuUsers()
+    {
+        foreach (var pod in PodDirectory.PodsIn(data))
+        {
+            var unknown = DeviceRequest.Of(pod).Where(request => request.Resource == NodeTable.GpuName)
+                .Select(request => request.Container).ToList();
+            if (unknown.Count == 0 || new PodDirectory(data, pod.Metadata.Uid).LoadState() is not { } state) continue;
+            var assigned = Load(pod.Metadata.Uid).Where(one => one.Resource == NodeTable.GpuName);
+            var runs = unknown.Except(assigned.Select(one => one.Container))
+                .Any(name => state.Containers[pod.Spec.IndexOf(name)].Phase == ContainerPhase.Running);
+            if (!runs) continue;
+            throw new DevicePendingException("a pod that started before the device plug-in still uses GPUs of this "
+                + "node, and the plug-in could assign the same ones; wait until it exits, or drain the node");
+        }
     }
 
     private bool IsLive(string uid) => new PodDirectory(data, uid).LoadState() is { IsOver: false };

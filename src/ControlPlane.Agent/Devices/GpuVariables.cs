@@ -12,7 +12,8 @@ internal static class GpuVariables
     /// <summary>The GPUs that CUDA uses, by their indexes among those that the process can open.</summary>
     public const string Cuda = "CUDA_VISIBLE_DEVICES";
 
-    private const string NoDevices = "void";
+    /// <summary>The value of <see cref="Runtime"/> that adds no GPU.</summary>
+    public const string NoDevices = "void";
 
     /// <summary>Returns the variables for the GPUs of a pod's binding, on a node without a device plug-in.</summary>
     /// <param name="hasHostDevices">Whether the container can open all of the host's GPUs.</param>
@@ -31,6 +32,11 @@ internal static class GpuVariables
     /// <summary>Returns whether a container's manifest asks NVIDIA's runtime for every GPU.</summary>
     public static bool AsksForAll(Container container) =>
         container.Env.Any(variable => variable is { Name: Runtime, Value: "all" });
+
+    /// <summary>Returns whether only its image would give a container GPUs, and it is no agent of the node.</summary>
+    public static bool IsUnassigned(Pod pod, ContainerDevices devices) => !devices.HasHostDevices
+        && !devices.Grant.Variables.ContainsKey(Runtime)
+        && pod.Metadata.OwnerReferences?.Any(owner => owner.Kind == "DaemonSet") != true;
 
     /// <summary>Replaces the GPUs that a tenant's image or manifest names with those that were assigned.</summary>
     /// <param name="granted">The variables from the binding and from device plug-ins.</param>

@@ -265,6 +265,7 @@ internal sealed class HostNetworking(
     /// </param>
     /// <returns>Null if the pod uses the host's network, by request or as a fallback.</returns>
     /// <exception cref="IOException">No address is free, or the setup failed.</exception>
+    /// <exception cref="PodSandboxException">The node has no pod CIDR, or a host port is in use.</exception>
     public PodNetwork? SetUpPod(Pod pod, int container, string directory, bool isFirst)
     {
         if (pod.Spec.HostNetwork == true) return null;
@@ -275,6 +276,11 @@ internal sealed class HostNetworking(
             return Connect(pod, container, network, PodNetworks.LinkOf(directory), isFirst);
         }
 
+        if (_networks.UnsupportedReason is null && _guards.RequiresPodRange)
+        {
+            throw new PodSandboxException($"this node has no spec.podCIDR; {ClusterRanges.ExhaustedRemedy}");
+        }
+
         _warning = $"Pods share the host's network, so their ports can conflict. {Reason(_networks.UnsupportedReason)}";
         if (isFirst) journal.RecordEvent(pod, container, "Warning", "NetworkMissing", _warning);
         return null;
@@ -283,9 +289,12 @@ internal sealed class HostNetworking(
     /// <summary>Sets up policies, Services, DNS and host ports for a pod in <see cref="PodCidr"/>.</summary>
     /// <param name="link">The host interface that leads to the pod.</param>
     /// <param name="isFirst">See <see cref="SetUpPod"/>.</param>
+    /// <exception cref="PodSandboxException">A host port is in use.</exception>
     public PodNetwork Connect(Pod pod, int container, PodNetwork network, string link, bool isFirst)
     {
+        RequireFreeHostPorts(pod, network.Address);
         var range = _range!.Value;
+        PodNetworks.DisableIpv6(network.Address);
         _byPodUid[pod.Metadata.Uid] = network;
         Policies.AddPod(pod, network.Address, isAdopted: false);
         var hostPorts = HostPorts.Add(pod, network.Address, isAdopted: false, out var shortage);
@@ -359,6 +368,7 @@ internal sealed class HostNetworking(
         {
             Policies.AddPod(pod, network.Address, isAdopted: true);
             _links.Add(network);
+            PodNetworks.DisableIpv6(network.Address);
             _byPodUid[pod.Metadata.Uid] = network;
         }
 
@@ -424,6 +434,20 @@ internal sealed class HostNetworking(
             {
                 // The same failure occurs with live data and is logged then.
             }
+        }
+    }
+
+    // Its own namespace may take the port, as a chart does whose DaemonSet has both a hostPort and a LoadBalancer.
+    private void RequireFreeHostPorts(Pod pod, IPAddress address)
+    {
+        if (!_guards.KeepsBalancerPorts) return;
+        foreach (var wanted in DnatRule.ForHostPorts(pod, address))
+        {
+            var isServed = _loadBalancers.Any(rule => (rule.Protocol, rule.Port) == (wanted.Protocol, wanted.Port)
+                && (wanted.Address is null || wanted.Address.Equals(rule.Address)));
+            if (!isServed || LoadBalancerPorts.IsOwnedBy(pod.Metadata.Namespace, wanted, _cache)) continue;
+            throw new PodSandboxException(
+                $"hostPort {wanted.Port} is in use by a LoadBalancer in another namespace; choose another port");
         }
     }
 

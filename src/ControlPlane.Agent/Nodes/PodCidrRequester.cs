@@ -25,13 +25,13 @@ internal sealed class PodCidrRequester(IResourceClient client, TimeProvider time
         using var recording = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var timer = new PeriodicTimer(Interval, time);
         var writing = recorder.RunAsync(recording.Token);
-        logger.LogWarning("node {Node}: {Reason}", key.Name, ClusterRanges.ExhaustedMessage);
+        logger.LogWarning("node {Node}: {Reason}", key.Name, ClusterRanges.NoRangeMessage);
         try
         {
             while (node.Spec.PodCIDR is null)
             {
                 recorder.Record("controlplane-agent", new PlanStep.Event(
-                    key, node.Metadata.Uid, null, "Warning", "CIDRNotAvailable", ClusterRanges.ExhaustedMessage, null));
+                    key, node.Metadata.Uid, null, "Warning", "CIDRNotAvailable", ClusterRanges.NoRangeMessage, null));
                 await timer.WaitForNextTickAsync(cancellationToken);
                 node = await TouchAsync(key, cancellationToken) ?? node;
             }

@@ -47,7 +47,7 @@ internal sealed class NodeAdmission : AdmissionPlugin
                 || node.Text("metadata", "labels", Node.SimulatedLabel) == "true") return null;
             if (FindFreeRange(node.Metadata().Text("name"), view) is not { } range)
             {
-                warnings.Add(ClusterRanges.ExhaustedMessage);
+                warnings.Add(ClusterRanges.NoRangeMessage);
                 return null;
             }
 

@@ -82,6 +82,7 @@ internal sealed class IngressRoutes
         var @namespace = ingress.Metadata.Namespace;
         var policy = _claims.PolicyOf(ingress);
         if (policy.IsCanary) return;
+        var routing = _claims.RoutingOf(ingress);
         var rules = (ingress.Spec.Rules ?? []).ToLookup(rule => rule.Host ?? "");
         var secrets = (from tls in ingress.Spec.Tls ?? []
                        where tls.SecretName is not null
@@ -113,7 +114,7 @@ internal sealed class IngressRoutes
         }
 
         ProxyRoute RouteTo(IngressServiceBackend? backend) => new(@namespace, backend, AddUpstream(@namespace, backend),
-            policy.RestrictsAccess ? policy : null, _claims.HasRoutingRules ? policy.Routing : null, policy.Messages);
+            policy.RestrictsAccess ? policy : null, routing, policy.Messages);
     }
 
     private void Protect(IngressView ingress)

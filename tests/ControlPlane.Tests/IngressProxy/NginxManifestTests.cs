@@ -63,6 +63,38 @@ public sealed class NginxManifestTests
     }
 
     [Fact]
+    public async Task Each_access_rule_of_a_canary_draws_a_warning()
+    {
+        await using var stage = await StartAsync();
+        var canary = IngressOf("a.test", "/admin", "canary=true canary-weight=5 allowlist-source-range=192.0.2.1");
+        var warnings = stage.Route([canary]).PolicyOf(canary).Ineffective;
+        Assert.Equal(2, warnings.Count);
+        Assert.Contains("allowlist-source-range: a canary's access rules protect nothing", $"{warnings[1]}");
+    }
+
+    [Theory]
+    [InlineData("nginx", "a.test", "", "/a", "308 https://a.test/a")]
+    [InlineData("nginx", "*.test", "app-root=/app", "/a", "308 https://a.test/a")]
+    [InlineData("nginx", "a.test", "", "/.well-known/acme-challenge/a", "200 /.well-known/acme-challenge/a")]
+    [InlineData("nginx", "a.test", "ssl-redirect=false", "/a", "200 /a")]
+    [InlineData("nginx", "b.test", "", "/a", "200 /a")]
+    [InlineData("nginx", null, "", "/a", "200 /a")]
+    [InlineData("controlplane", "a.test", "", "/a", "200 /a")]
+    [Trait("FeatureOff", "nginx-https"), Trait("FeatureOn", "nginx-https")]
+    public async Task The_class_nginx_redirects_its_TLS_hosts_by_default(
+        string className, string? tlsHost, string annotations, string target, string expected)
+    {
+        await using var stage = await StartAsync();
+        var ingress = IngressOf("a.test", "/", annotations);
+        var tls = new IngressTls(tlsHost is null ? null : [tlsHost], "tls");
+        ingress = ingress with { Spec = ingress.Spec with { IngressClassName = className, Tls = [tls] } };
+        stage.Route([ingress], hasFeature: false);
+        Assert.Equal($"200 {target}", await stage.AskAsync("a.test", target));
+        stage.Route([ingress]);
+        Assert.Equal(expected, await stage.AskAsync("a.test", target));
+    }
+
+    [Fact]
     public void A_byte_order_mark_is_not_part_of_the_first_user() =>
         Assert.Equal(["ann"], PasswordFile.Read(SecretOf("one", "\uFEFFann:{PLAIN}a\r\n"), isMap: false).Keys);
 }

@@ -99,6 +99,7 @@ internal sealed class RuleStage : IAsyncDisposable
     {
         var switches = ImmutableDictionary<string, string>.Empty.Add("tenant-isolation", "true")
             .Add("ingress-redirects", hasFeature ? "true" : "false")
+            .Add("nginx-https", hasFeature ? "true" : "false")
             .Add("ingress-nginx", hasFeature ? "true" : "false");
         var claims = IngressClaims.Of(ingresses, new ConfigMap { Data = switches }, [], []);
         Forwarder.Routes = new(claims, [IngressProxyTests.ServiceOf("one", 1), IngressProxyTests.ServiceOf("one", 2)],

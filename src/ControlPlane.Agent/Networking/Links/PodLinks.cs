@@ -37,6 +37,7 @@ internal sealed class PodLinks
             foreach (var (directory, network) in broken)
             {
                 PodNetworks.Repair(network, range, mtu());
+                PodNetworks.DisableIpv6(network.Address);
                 if (allowsLoopback) PodNetworks.AllowLoopback(PodNetworks.LinkOf(directory));
             }
 

@@ -113,6 +113,26 @@ internal sealed class PodNetworks
     public static void AllowLoopback(string link) =>
         File.WriteAllText($"/proc/sys/net/ipv4/conf/{link}/route_localnet", "1");
 
+    /// <summary>
+    /// Turns IPv6 off at the host's end of a pod's veth pair. The rules filter only IPv4, so the pod could otherwise
+    /// reach the host at its link-local address.
+    /// </summary>
+    public static void DisableIpv6(IPAddress pod)
+    {
+        try
+        {
+            // Another CNI configuration may route the pod through a bridge that others use.
+            var link = LinkTo(pod);
+            var isPodLink = link.StartsWith("cp", StringComparison.Ordinal)
+                || link.StartsWith("veth", StringComparison.Ordinal);
+            if (isPodLink) File.WriteAllText($"/proc/sys/net/ipv6/conf/{link}/disable_ipv6", "1");
+        }
+        catch (Exception absent) when (absent is IOException or UnauthorizedAccessException)
+        {
+            // The link is gone, or the kernel has no IPv6. AllowLoopback reports a read-only /proc/sys.
+        }
+    }
+
     /// <summary>Returns the interface through which the host reaches a pod that a CNI plugin set up.</summary>
     /// <exception cref="IOException">Only the default route matches the address.</exception>
     public static string LinkTo(IPAddress pod)

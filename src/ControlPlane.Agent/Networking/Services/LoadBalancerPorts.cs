@@ -63,6 +63,10 @@ internal sealed class LoadBalancerPorts(
     public bool IsOwner(ObjectName service, byte protocol, int port) =>
         _owners.GetValueOrDefault(NameOf(protocol, port)) == $"{service}";
 
+    /// <summary>Returns whether a rule's port belongs to a Service of this namespace. Thread-safe.</summary>
+    public static bool IsOwnedBy(string? @namespace, DnatRule rule, NetworkCache cache) =>
+        cache.PortOwners.GetValueOrDefault(NameOf(rule))?.Split('/')[0] == @namespace;
+
     public async ValueTask DisposeAsync() => await CloseAsync([.. _sockets.Keys]);
 
     private static (byte Protocol, int Port) KeyOf(DnatRule rule) => (rule.Protocol, rule.Port);

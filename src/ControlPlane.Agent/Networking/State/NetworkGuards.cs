@@ -14,6 +14,12 @@ internal readonly record struct NetworkGuards
     /// <summary>Whether only pods and nodes can connect to the addresses of pods and Services.</summary>
     public bool DropsNeighbors { get; init; }
 
+    /// <summary>Whether a pod waits for a host port that another namespace's LoadBalancer serves.</summary>
+    public bool KeepsBalancerPorts => ConfinesNodePorts;
+
+    /// <summary>Whether pods wait for the node's pod CIDR, instead of using the host's network.</summary>
+    public bool RequiresPodRange => DropsNeighbors;
+
     public static NetworkGuards Of(ClusterSettings settings) => new()
     {
         RemapsPrivilegedPorts = settings.IsEnabled(ClusterFeature.UnprivilegedPorts),

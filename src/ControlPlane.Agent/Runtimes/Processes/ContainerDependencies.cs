@@ -6,6 +6,7 @@ using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Transfers;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Agent.Volumes.External;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -96,6 +97,13 @@ internal sealed class ContainerDependencies(
         var isConfined = hasGpus && await reader.EnforcesPodSecurityAsync(pod, cancellationToken);
         var seesAllGpus = devices.HasHostDevices || (!isConfined && GpuVariables.AsksForAll(container));
         var gpus = Devices.AssignsGpus ? [] : GpuVariables.OfBinding(pod, container, seesAllGpus);
+        if (hasGpus && !isConfined && GpuVariables.IsUnassigned(pod, devices)
+            && await reader.IsEnabledAsync(pod, ClusterFeature.GpuRequests, cancellationToken))
+        {
+            // This overrides the image's value, but not the manifest's.
+            gpus.TryAdd(GpuVariables.Runtime, GpuVariables.NoDevices);
+        }
+
         var environment = ContainerEnvironment.Build(pod, container, node, sources, services, image?.Program.Variables,
             devices.Grant.Variables, gpus);
         if (isConfined) GpuVariables.Confine(environment, gpus.Concat(devices.Grant.Variables));

@@ -141,12 +141,21 @@ public sealed record ClusterFeature(string Name, string Description)
     internal static ClusterFeature StrictBalancers { get; } = Add(ProductRelease.V07, "strict-balancers",
         "Give a LoadBalancer's node ports its address and source ranges, and require the PROXY header",
         check: "Give the type NodePort to the Services that `doctor` lists, if clients need those ports. Each "
-            + "balancer in `proxy-protocol-from` must send the header");
+            + "balancer in `proxy-protocol-from` must send the header. A pod waits for a `hostPort` that another "
+            + "namespace's LoadBalancer serves");
 
     internal static ClusterFeature PrivatePods { get; } = Add(ProductRelease.V07, "private-pods",
         "Drop connections that other hosts route to the address of a pod or a Service",
         check: "Hosts outside the cluster, and a node's own VMs and Docker containers, then need a node port, a "
-            + "LoadBalancer or an Ingress");
+            + "LoadBalancer or an Ingress. The pods of a node without a `spec.podCIDR` wait for one");
+
+    internal static ClusterFeature NginxHttps { get; } = Add(ProductRelease.V07, "nginx-https",
+        "Redirect HTTP to HTTPS for the TLS hosts of an Ingress of the class `nginx`",
+        check: "Set `ssl-redirect` to `false` where clients need plain HTTP, or an untrusted balancer ends TLS");
+
+    internal static ClusterFeature GpuRequests { get; } = Add(ProductRelease.V07, "gpu-requests",
+        "Hide a node's GPUs from a container that requests none, even if its image asks for all",
+        check: "A pod that uses GPUs without a request must set `NVIDIA_VISIBLE_DEVICES` in its manifest");
 
     internal static ClusterFeature EvictionOrder { get; } = Add(ProductRelease.V07, "eviction-order",
         "On a host that is low on memory or disk, evict builds and tasks first, and pods with a claim last",

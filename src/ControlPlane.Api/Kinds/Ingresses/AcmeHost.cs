@@ -41,8 +41,7 @@ public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses,
     /// <summary>The Secret in <c>kube-system</c> with the host's certificate and order.</summary>
     public string SecretName => SecretNameOf(Name);
 
-    public bool IsRedirected => !IsStandIn
-        && !ValuesOf(RedirectAnnotation).Concat(ValuesOf(IngressPolicy.Nginx + "ssl-redirect")).Contains("false");
+    public bool IsRedirected => !IsStandIn && !Ingresses.Any(DeclinesRedirect);
 
     /// <summary>Whether it stands in for a Secret of cert-manager. Its Ingress decides on the redirect.</summary>
     internal bool IsStandIn { get; private init; }
@@ -111,6 +110,11 @@ public sealed record AcmeHost(string Name, IReadOnlyList<IngressView> Ingresses,
         && (annotations.ContainsKey("cert-manager.io/issuer")
             || annotations.ContainsKey("cert-manager.io/cluster-issuer")
             || annotations.GetValueOrDefault("kubernetes.io/tls-acme") == "true");
+
+    /// <summary>Returns whether an Ingress turns off a default redirect to HTTPS.</summary>
+    internal static bool DeclinesRedirect(IngressView ingress) =>
+        ((string[])[RedirectAnnotation, IngressPolicy.Nginx + "ssl-redirect"])
+        .Any(key => ingress.Metadata.Annotations?.GetValueOrDefault(key) == "false");
 
     private static HashSet<string> HostsWithSecret(IngressView ingress, Func<string?, string, bool> isMissing) =>
     [

@@ -81,7 +81,7 @@ public sealed class IngressClaims
     internal IReadOnlyList<IngressView> OverBudget { get; } = [];
 
     /// <summary>Whether the feature is on that <see cref="RoutingRules"/> need.</summary>
-    internal bool HasRoutingRules => _settings.IsEnabled(ClusterFeature.IngressRedirects);
+    private bool HasRoutingRules => _settings.IsEnabled(ClusterFeature.IngressRedirects);
 
     /// <summary>Applies the rules of tenant isolation if that feature is enabled, and otherwise those of age.</summary>
     /// <param name="served">The result of <c>BuiltInIngress.Select</c>.</param>
@@ -140,6 +140,20 @@ public sealed class IngressClaims
 
     internal IngressPolicy PolicyOf(IngressView ingress) =>
         IngressPolicy.Of(ingress, _settings, host => Serves(ingress, host));
+
+    /// <summary>Returns the redirects and rewrites that apply, or null. The class <c>nginx</c> has a default.</summary>
+    internal RoutingRules? RoutingOf(IngressView ingress)
+    {
+        var rules = HasRoutingRules ? PolicyOf(ingress).Routing : null;
+        var hasDefault = ingress.ClassName == BuiltInIngress.NginxClassName
+            && _settings.IsEnabled(ClusterFeature.NginxHttps);
+        if (!hasDefault || rules?.HttpsHosts is not null || AcmeHost.DeclinesRedirect(ingress)) return rules;
+
+        // The certificate of an entry without hosts may not cover those of the rules.
+        var hosts = ingress.TlsHosts();
+        hosts.Remove("");
+        return hosts.Count == 0 ? rules : (rules ?? new RoutingRules()) with { HttpsHosts = hosts };
+    }
 
     /// <summary>Returns the names of <c>from-to-www-redirect</c>. They never take a name from an Ingress.</summary>
     internal IEnumerable<(string Alias, string Host)> WwwAliasesOf(IngressView ingress)

@@ -22,18 +22,13 @@ internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasN
 
     public IngressPolicy Read()
     {
-        if (hasNginxRules && ingress.IsCanary)
-        {
-            const string Reason = "requests are not split, so a canary gets none";
-            return new() { IsCanary = true, Ineffective = [new(IngressPolicy.CanaryAnnotation, Reason)] };
-        }
-
         var ignored = ListAnnotation.Split(Annotations.GetValueOrDefault(IngressPolicy.IgnoreAnnotation)).ToHashSet();
         foreach (var (key, value) in Annotations)
         {
             if (ForeignAnnotations.IsForeign(key) && !ignored.Contains(key)) _unread[key] = value?.Trim() ?? "";
         }
 
+        if (hasNginxRules && ingress.IsCanary) return ReadCanary();
         if (!ingress.IsCanary) ReadFlag("canary");
         var policy = new IngressPolicy
         {
@@ -62,6 +57,19 @@ internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasN
         }
 
         return policy;
+    }
+
+    // ingress-nginx ignores a canary's access rules too. Applying them would lock out the main Ingress's visitors.
+    private IngressPolicy ReadCanary()
+    {
+        const string Unprotected = "a canary's access rules protect nothing; set it on the main Ingress";
+        _ineffective.Add(new(IngressPolicy.CanaryAnnotation, "requests are not split, so a canary gets none"));
+        foreach (var (key, value) in _unread)
+        {
+            if (ForeignAnnotations.MayRestrict(key, value)) _ineffective.Add(new(key, Unprotected));
+        }
+
+        return new() { IsCanary = true, Ineffective = _ineffective };
     }
 
     // The annotations that only lack the feature.

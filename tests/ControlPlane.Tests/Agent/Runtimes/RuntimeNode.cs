@@ -8,6 +8,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Harness.Images;
 using ControlPlane.Tests.Agent.Streams;
+using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
 
@@ -53,14 +54,15 @@ internal sealed class RuntimeNode : IAsyncDisposable
         ?? (TestImage.FindBinary("busybox") is null ? "busybox is not installed" : null)
         ?? (runtime == AgentRuntime.Oci ? TestContainerd.Missing : null);
 
-    public static async Task<RuntimeNode> StartAsync(AgentRuntime runtime)
+    public static async Task<RuntimeNode> StartAsync(
+        AgentRuntime runtime, TestApi? api = null, Func<AgentOptions, AgentOptions>? change = null)
     {
         var node = new RuntimeNode();
         (node._server, node._address) = await node._registry.ServeAsync();
         var pause = node.AddImage("pause", Busybox(new() { ["Cmd"] = new JsonArray("sleep", "100000") }));
         node.AddImage("busybox", Busybox([]));
         if (runtime == AgentRuntime.Oci) node._containerd = await TestContainerd.StartAsync(pause);
-        node.Agent = new(change: options => node.Streams.Attach(options) with
+        node.Agent = new(api, change: options => node.Streams.Attach(change?.Invoke(options) ?? options) with
         {
             Runtime = runtime,
             ContainerdSocket = node._containerd?.Socket,
@@ -68,6 +70,23 @@ internal sealed class RuntimeNode : IAsyncDisposable
         await node.Agent.Host.StartAsync(default);
         await node.Agent.Host.WhenRegistered;
         return node;
+    }
+
+    /// <summary>Replaces the agent as its command does, while the pods keep running.</summary>
+    public async Task RestartAsync(AgentRuntime runtime)
+    {
+        await Agent.Host.DisposeAsync();
+        var options = new AgentOptions
+        {
+            Client = Agent.Api,
+            DataDirectory = Agent.Data,
+            NodeName = "n1",
+            Runtime = runtime,
+            ContainerdSocket = _containerd?.Socket,
+        };
+        await AgentCleanup.StopOtherRuntimeAsync(options, TestContext.Current.CancellationToken);
+        Agent = new(Agent.Api, Agent.Data, own => options with { Logger = own.Logger });
+        await Agent.Host.StartAsync(default);
     }
 
     /// <summary>Builds an image of this host's busybox, with the user <c>web</c> and additional layers.</summary>
