@@ -9,12 +9,16 @@ using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Cri;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Agent.Volumes;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent;
 
 /// <summary>Undoes what an agent has set up on its host, using only its data directory. Idempotent.</summary>
 public static class AgentCleanup
 {
+    // A power loss can leave a shorter file, whose content would match any cgroup.
+    private const int ContainerIdLength = 64;
+
     private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(10);
 
     /// <summary>Stops the pods, and removes their mounts, cgroups, links and rules. The agent must not run.</summary>
@@ -25,9 +29,8 @@ public static class AgentCleanup
         string data, string? containerdSocket, TimeProvider time, CancellationToken cancellationToken)
     {
         data = PathUsedByShims(data) ?? data;
-        var paths = Subdirectories(PodDirectory.Root(data)).Where(path => Path.GetFileName(path)[0] != '.').ToList();
-        var stems = paths.SelectMany(pod => Subdirectories(Path.Combine(pod, "logs"))).SelectMany(Directory.GetFiles)
-            .Select(file => Path.ChangeExtension(file, null)).Distinct().ToList();
+        var paths = PodPathsIn(data);
+        var stems = StemsIn(paths);
         if (!await StopAsync(stems, Native.SigTerm, time, cancellationToken)
             && !await StopAsync(stems, Native.SigKill, time, cancellationToken))
         {
@@ -63,6 +66,33 @@ public static class AgentCleanup
         ControlGroup.RemoveParent();
     }
 
+    /// <summary>
+    /// Stops the pods if the other runtime still runs some. The agent would not see those, and start second copies on
+    /// the same volumes. Call it before the agent is created.
+    /// </summary>
+    /// <exception cref="IOException">They could not be stopped.</exception>
+    public static async Task StopOtherRuntimeAsync(AgentOptions options, CancellationToken cancellationToken)
+    {
+        if (options.Runtime == AgentRuntime.Simulated) return;
+        var data = Path.GetFullPath(options.DataDirectory);
+        var stems = StemsIn(PodPathsIn(data));
+        var ids = stems.Select(OciRuntime.IdFileOf).Where(File.Exists).Select(File.ReadAllText);
+        var isRunning = options.Runtime == AgentRuntime.Oci
+            ? stems.Exists(stem => ProcessRuntime.FindLive(stem) is not null)
+            : CriRuns.IsAnyRunning([.. ids.Where(id => id.Length == ContainerIdLength)]);
+        if (!isRunning) return;
+        options.Logger.LogWarning("--runtime has changed; stopping the containers of the previous runtime");
+        try
+        {
+            await RunAsync(data, options.ContainerdSocket, options.Time, cancellationToken);
+        }
+        catch (IOException failure)
+        {
+            throw new IOException($"the previous --runtime still runs pods: {failure.Message}; to stop them, run: "
+                + $"controlplane uninstall --data {data} [--runtime oci:SOCKET]", failure);
+        }
+    }
+
     /// <summary>Deletes a file or a tree, which containers may have written. Does not follow symlinks.</summary>
     /// <exception cref="IOException">It contains a mount, or an entry could not be deleted.</exception>
     public static void Delete(string path)
@@ -92,6 +122,13 @@ public static class AgentCleanup
             return [];
         }
     }
+
+    private static List<string> PodPathsIn(string data) =>
+        [.. Subdirectories(PodDirectory.Root(data)).Where(path => Path.GetFileName(path)[0] != '.')];
+
+    private static List<string> StemsIn(List<string> pods) => [.. pods
+        .SelectMany(pod => Subdirectories(Path.Combine(pod, "logs"))).SelectMany(Directory.GetFiles)
+        .Select(file => Path.ChangeExtension(file, null)).Distinct()];
 
     private static string[] Subdirectories(string path) => Directory.Exists(path) ? Directory.GetDirectories(path) : [];
 

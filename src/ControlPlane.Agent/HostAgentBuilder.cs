@@ -169,8 +169,8 @@ internal sealed class HostAgentBuilder(
         });
         runner.OnCommitted += recorder.Observe;
         components.Add(new ProxyHistoryCopier(history, runner, _data, tasks));
-        var evictions =
-            new EvictionManager(runner, meter, retention, _data, options.FreeMinBytes, _client, tasks, _time, _logger);
+        var evictions = new EvictionManager(
+            runner, runtime, meter, retention, _data, options.FreeMinBytes, _client, tasks, _time, _logger);
 
         // After the recorder, which loads the history that the first forecast reads.
         var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, _data, host.Info.Capacity(),

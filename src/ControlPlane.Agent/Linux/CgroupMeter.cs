@@ -34,22 +34,10 @@ internal sealed class CgroupMeter(string cpuDirectory, string memoryDirectory, b
     /// <param name="id">The container's ID, which is part of the cgroup's name.</param>
     public static CgroupMeter? Find(IReadOnlyList<string> groups, string id, string root = ControlGroup.HostRoot)
     {
+        var cpu = ControlGroup.FindDirectory(groups, id, "cpuacct", root);
+        var memory = ControlGroup.FindDirectory(groups, id, "memory", root);
         var isUnified = File.Exists(Path.Combine(root, "cgroup.controllers"));
-        return DirectoryOf("cpuacct") is { } cpu && DirectoryOf("memory") is { } memory
-            ? new(cpu, memory, isUnified) : null;
-
-        string? DirectoryOf(string controller)
-        {
-            var hierarchy = isUnified ? "" : controller;
-            var names = groups.Select(line => line.Split(':', 3))
-                .Where(parts => parts[1].Split(',').Contains(hierarchy))
-                .SelectMany(parts => parts[2].Split('/')).ToList();
-
-            // The process can be in a child of that cgroup, and the hierarchy can be mounted from a subtree.
-            var count = names.FindIndex(name => name.Contains(id, StringComparison.Ordinal)) + 1;
-            return Enumerable.Range(0, count).Select(skipped => Path.Join([root, hierarchy, .. names[skipped..count]]))
-                .FirstOrDefault(Directory.Exists);
-        }
+        return cpu is not null && memory is not null ? new(cpu, memory, isUnified) : null;
     }
 
     /// <summary>

@@ -156,6 +156,32 @@ internal sealed class ControlGroup
         return long.TryParse(fields.FirstOrDefault(), CultureInfo.InvariantCulture, out var number) ? number : null;
     }
 
+    /// <summary>Returns a controller's directory in a cgroup that another runtime has created, or null.</summary>
+    /// <param name="groups">The lines of <c>/proc/PID/cgroup</c> for one of its processes.</param>
+    /// <param name="id">The container's ID, which is part of the cgroup's name.</param>
+    public static string? FindDirectory(IReadOnlyList<string> groups, string id, string controller, string root)
+    {
+        var hierarchy = File.Exists(Path.Combine(root, "cgroup.controllers")) ? "" : controller;
+        var names = groups.Select(line => line.Split(':', 3))
+            .Where(parts => parts[1].Split(',').Contains(hierarchy))
+            .SelectMany(parts => parts[2].Split('/')).ToList();
+
+        // The process can be in a child of that cgroup, and the hierarchy can be mounted from a subtree.
+        var count = names.FindIndex(name => name.Contains(id, StringComparison.Ordinal)) + 1;
+        return Enumerable.Range(0, count).Select(skipped => Path.Join([root, hierarchy, .. names[skipped..count]]))
+            .FirstOrDefault(Directory.Exists);
+    }
+
+    /// <summary>Applies the PID limit to another runtime's cgroup, unless it has a lower one.</summary>
+    /// <inheritdoc cref="FindDirectory"/>
+    public static void LimitPids(IReadOnlyList<string> groups, string id)
+    {
+        if (FindDirectory(groups, id, "pids", HostRoot) is not { } directory) return;
+        var file = Path.Combine(directory, "pids.max");
+        if (!File.Exists(file) || ReadNumber(file) <= PidsMax.Value) return;
+        File.WriteAllText(file, Format(PidsMax.Value));
+    }
+
     /// <summary>Removes the cgroup if it is empty.</summary>
     public void Remove()
     {

@@ -9,6 +9,9 @@ internal static class MountTable
 
     public static bool IsMountPoint(string path) => FileSyscalls.StatusOf(path) is { IsMountPoint: true };
 
+    /// <summary>Returns whether two existing paths are on the same file system.</summary>
+    public static bool ShareDevice(string one, string other) => DeviceOf(RealPath(one)) == DeviceOf(RealPath(other));
+
     /// <summary>
     /// Returns the <c>nosuid</c>, <c>nodev</c> and <c>noexec</c> flags of the mount that contains a path. A remount
     /// must repeat them: otherwise it clears them, which fails in a user namespace.
@@ -48,7 +51,7 @@ internal static class MountTable
         const int noFollow = 8;
         if (!Directory.Exists(directory)) return;
         var real = RealPath(directory);
-        foreach (var (path, _) in Read().Where(mount => Contains(real, mount.Path)).Reverse())
+        foreach (var (path, _, _) in Read().Where(mount => Contains(real, mount.Path)).Reverse())
         {
             _ = Native.Unmount(path, Native.UnmountDetach | noFollow);
         }
@@ -89,10 +92,14 @@ internal static class MountTable
         return Native.FileSystemStatus(path, status) == 0 ? status[flagsField] : 0;
     }
 
+    private static string? DeviceOf(string path) =>
+        Read().Where(mount => Contains(mount.Path, path)).OrderBy(mount => mount.Path.Length).LastOrDefault().Device;
+
     // proc_pid_mountinfo(5): the mount point is the fifth field, with four characters escaped in octal.
-    private static IEnumerable<(string Path, bool IsShared)> Read() => File.ReadAllLines("/proc/self/mountinfo")
-        .Select(line => (
+    private static IEnumerable<(string Path, bool IsShared, string Device)> Read() => File
+        .ReadAllLines("/proc/self/mountinfo").Select(line => (
             line.Split(' ')[4].Replace(@"\040", " ").Replace(@"\011", "\t").Replace(@"\012", "\n")
                 .Replace(@"\134", @"\"),
-            line.Contains(" shared:", StringComparison.Ordinal)));
+            line.Contains(" shared:", StringComparison.Ordinal),
+            line.Split(' ')[2]));
 }

@@ -19,9 +19,9 @@ namespace ControlPlane.Agent.Usage;
 /// <param name="data">The agent's data directory.</param>
 /// <param name="client">Only for the cluster's settings. An outage keeps the last ones.</param>
 /// <param name="freeMinBytes">The eviction thresholds.</param>
-internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRetention logs, string data,
-    (long Memory, long Disk) freeMinBytes, IResourceClient client, TaskSupervisor tasks, TimeProvider time,
-    ILogger logger) : IAgentComponent
+internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IUsageMeter meter, LogRetention logs,
+    string data, (long Memory, long Disk) freeMinBytes, IResourceClient client, TaskSupervisor tasks,
+    TimeProvider time, ILogger logger) : IAgentComponent
 {
     private const string TaskName = "eviction";
 
@@ -51,7 +51,7 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRe
     public void Start()
     {
         tasks.Run("memory-eviction", WatchMemoryAsync);
-        tasks.Every(TaskName, IntervalMax, CheckDisk);
+        tasks.Every(TaskName, IntervalMax, CheckDiskAsync);
     }
 
     public Task ServeAsync(CancellationToken stopping)
@@ -108,19 +108,36 @@ internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, LogRe
         return SearchInterval;
     }
 
-    private void CheckDisk()
+    private async Task CheckDiskAsync(CancellationToken cancellationToken)
     {
         if (IsEvicting) return;
         var disk = new DriveInfo(Path.GetFullPath(data));
         if (logs.TryReclaim(() => disk.AvailableFreeSpace < freeMinBytes.Disk || Inodes.Of(data).AreLow)) return;
         if (disk.AvailableFreeSpace < freeMinBytes.Disk)
         {
-            Evict("ephemeral-storage", StopCause.DiskShort, uid => new PodDirectory(data, uid).UsedBytes());
+            var external = await ReadExternalBytesAsync(cancellationToken);
+            Evict("ephemeral-storage", StopCause.DiskShort,
+                uid => new PodDirectory(data, uid).UsedBytes() + external.GetValueOrDefault(uid));
         }
         else if (Inodes.Of(data) is { AreLow: true, Free: < FreeInodesMin } inodes)
         {
             EvictForInodes(inodes);
         }
+    }
+
+    /// <returns>The size of containerd's writable layers, by pod UID.</returns>
+    private async Task<Dictionary<string, long>> ReadExternalBytesAsync(CancellationToken cancellationToken)
+    {
+        var sizes = new Dictionary<string, long>();
+        await tasks.ForEachAsync(TaskName, Candidates(), actor => actor.Description, async actor =>
+        {
+            foreach (var (index, attempt) in actor.Running())
+            {
+                var bytes = await runtime.ExternalBytesAsync(actor.Pod, index, attempt, cancellationToken);
+                sizes[actor.Uid] = sizes.GetValueOrDefault(actor.Uid) + bytes;
+            }
+        });
+        return sizes;
     }
 
     private IEnumerable<PodActor> Candidates() =>

@@ -29,6 +29,12 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogRotator logs
 
     public CgroupMeter? MeterOf(string stem) => _runs.GetValueOrDefault(stem)?.Meter;
 
+    /// <summary>Returns whether a process of this host is in one of these containers. Needs no containerd.</summary>
+    public static bool IsAnyRunning(IReadOnlyCollection<string> ids) => ids.Count > 0
+        && Directory.EnumerateDirectories("/proc")
+            .SelectMany(path => int.TryParse(Path.GetFileName(path), out var pid) ? CgroupsOf(pid) : [])
+            .Any(group => ids.Any(group.Contains));
+
     /// <summary>Requests that a run be stopped or killed at the next poll.</summary>
     public void Signal(string stem, bool isKill)
     {
@@ -93,11 +99,15 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogRotator logs
                 {
                     var info = JsonNode.Parse((await GetStatusAsync()).Info.GetValueOrDefault("info", "{}"));
                     var pid = (int?)info.Number("pid");
-                    run.Meter = FindMeter(pid, run.Id);
+                    var groups = CgroupsOf(pid);
+                    run.Meter = CgroupMeter.Find(groups, run.Id);
 
                     // The previous agent has recorded its peak.
                     if (run.IsAdopted) run.Meter?.ResetPeak();
                     run.Pid = pid;
+
+                    // CRI has no field for it on cgroup v1.
+                    ControlGroup.LimitPids(groups, run.Id);
                 }
 
                 CriLog.Copy(stem);
@@ -105,15 +115,15 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogRotator logs
         }
     }
 
-    private static CgroupMeter? FindMeter(int? pid, string id)
+    private static string[] CgroupsOf(int? pid)
     {
         try
         {
-            return pid > 0 ? CgroupMeter.Find(File.ReadAllLines($"/proc/{pid}/cgroup"), id) : null;
+            return pid > 0 ? File.ReadAllLines($"/proc/{pid}/cgroup") : [];
         }
         catch (Exception exited) when (exited is IOException or UnauthorizedAccessException)
         {
-            return null;
+            return [];
         }
     }
 

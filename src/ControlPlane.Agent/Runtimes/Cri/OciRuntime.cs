@@ -76,6 +76,9 @@ internal sealed class OciRuntime : IHostRuntime
 
     public string Limitations => $"{_pollError ?? _sweepError} {_network.Warning}".Trim();
 
+    /// <summary>Returns the file that has the container ID of a run.</summary>
+    public static string IdFileOf(string stem) => stem + ".id";
+
     public void Start()
     {
         Repeat("containerd-poll", _runs.PollAsync, PollInterval, error => _pollError = error);
@@ -193,10 +196,16 @@ internal sealed class OciRuntime : IHostRuntime
     public async Task<long> UsedBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
     {
         var logs = DirectoryOf(pod).UsedBytes(pod.Spec.ContainerAt(container).Name);
-        if (_runs.IdOf(StemOf(pod, container, attempt)) is not { } id) return logs;
-        var stats = await _cri.CallAsync(
-            _cri.Runtime.ContainerStatsAsync, new CriName { Text = id }, cancellationToken);
-        return logs + (stats.Stats?.WritableLayer?.UsedBytes?.Value ?? 0);
+        var layer = await WritableLayerOfAsync(StemOf(pod, container, attempt), cancellationToken);
+        return logs + (layer?.UsedBytes?.Value ?? 0);
+    }
+
+    public async Task<long> ExternalBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
+    {
+        var layer = await WritableLayerOfAsync(StemOf(pod, container, attempt), cancellationToken);
+        var isOnSameDisk = layer?.MountPoint?.Text is { } path && Directory.Exists(path)
+            && MountTable.ShareDevice(path, _data);
+        return isOnSameDisk ? layer?.UsedBytes?.Value ?? 0 : 0;
     }
 
     public LogSource? OpenLog(Pod pod, string container, int attempt) =>
@@ -231,6 +240,15 @@ internal sealed class OciRuntime : IHostRuntime
         await _sandboxes.SweepAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _images.DisposeAsync();
         _cri.Dispose();
+    }
+
+    private async Task<RunStats.Types.Filesystem?> WritableLayerOfAsync(
+        string stem, CancellationToken cancellationToken)
+    {
+        if (_runs.IdOf(stem) is not { } id) return null;
+        var stats = await _cri.CallAsync(
+            _cri.Runtime.ContainerStatsAsync, new CriName { Text = id }, cancellationToken);
+        return stats.Stats?.WritableLayer;
     }
 
     /// <summary>Removes a container's earlier runs.</summary>
@@ -312,8 +330,6 @@ internal sealed class OciRuntime : IHostRuntime
 
     private Action<PodInput> WithMessage(Action<PodInput> report, Pod pod) =>
         input => report(TerminationMessages.AddTo(input, pod, DirectoryOf(pod)));
-
-    private static string IdFileOf(string stem) => stem + ".id";
 
     private PodDirectory DirectoryOf(Pod pod) => new(_data, pod.Metadata.Uid);
 

@@ -110,6 +110,7 @@ internal static class AgentCommand
     private static async Task<int> RunAsync(
         AgentOptions options, ConsoleLog log, Terminal terminal, CancellationToken stop)
     {
+        await AgentCleanup.StopOtherRuntimeAsync(options, stop);
         await using var agent = new AgentHost(options);
         await agent.StartAsync(stop);
         log.LogInformation("registering {Nodes} …", Count(agent.NodeNames));
