@@ -221,6 +221,9 @@ internal sealed class ObjectLedger
             {
                 _succeeded.Add((job.Uid, index));
             }
+
+            // A member that is stopped with its gang before its Job has counted it runs again, however it has exited.
+            if (GangStop.Includes(pod) && IsTracked(pod)) _succeeded.Remove((job.Uid, index));
         }
 
         if (pod.Metadata.ControllerRef is { } owner && _completions.TryGetValue(owner.Uid, out var wanted))
