@@ -103,6 +103,27 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
     }
 
     /// <summary>
+    /// Evicts the changes up to a revision, so that a quiet kind does not keep its ring full for months. A cursor that
+    /// still needs one is woken, and a later call evicts it. Writer only.
+    /// </summary>
+    public void ExpireThrough(long revision)
+    {
+        var expired = _first;
+        while (expired < _next && At(expired)!.Revision <= revision) expired++;
+        if (expired == _first) return;
+
+        var readByAll = expired;
+        foreach (var cursor in _cursors)
+        {
+            var passed = cursor.Passed;
+            if (passed < expired) cursor.Wake();
+            readByAll = Math.Min(readByAll, passed);
+        }
+
+        while (_first < readByAll) Evict();
+    }
+
+    /// <summary>
     /// Clears the ring because changes up to <paramref name="revision"/> were missed. Cursors fall back to the store's
     /// history, or find that it is compacted. Writer only.
     /// </summary>

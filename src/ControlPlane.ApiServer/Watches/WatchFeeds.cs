@@ -27,6 +27,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
     private readonly Lock _opening = new();
     private readonly Task _loop;
     private long _processed;
+    private long _expired;
     private long _cursorCount;
 
     public WatchFeeds(IReplicatedStore store, StoredValueValidator values)
@@ -114,6 +115,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
             {
                 case ChangesOutcome.Read read:
                     Dispatch(read.Changes);
+                    Expire(view.CompactionFloor.Value);
                     Volatile.Write(ref _processed, Math.Max(_processed, read.Through.Value));
                     break;
                 case ChangesOutcome.Compacted:
@@ -132,6 +134,13 @@ internal sealed class WatchFeeds : IAsyncDisposable
         }
 
         return true;
+    }
+
+    private void Expire(long compacted)
+    {
+        if (compacted <= _expired) return;
+        _expired = compacted;
+        foreach (var (_, feed) in _feeds) feed.ExpireThrough(compacted);
     }
 
     private void Dispatch(IReadOnlyList<Change> changes)

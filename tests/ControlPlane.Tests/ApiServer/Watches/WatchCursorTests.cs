@@ -101,6 +101,40 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
+    public async Task A_feed_keeps_compacted_changes_only_until_its_cursors_have_read_them()
+    {
+        var store = new LocalStore();
+        await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
+        using var idle = feeds.Open(Selection.Parse(ConfigMap.Resource, null, "app=other", null), 0);
+        using var slow = feeds.Open(Everything, 0);
+        Assert.Empty(ReadAll(idle));
+        for (var i = 1; i <= 10; i++) await PutAsync(store, ConfigMap.Resource, $"m{i}");
+        await ProcessedAsync(feeds, 10);
+
+        await CompactAsync(7, nextRevision: 11);
+        Assert.Equal(10, ReadAll(slow).Count);
+        await idle.WaitAsync().AsTask().OrTimeoutAsync();
+        Assert.Empty(ReadAll(idle));
+        Assert.Empty(ReadAll(idle));
+
+        await CompactAsync(8, nextRevision: 12);
+        using var late = feeds.Open(Everything, 7);
+        Assert.True(late.NeedsHistory);
+        using var recent = feeds.Open(Everything, 8);
+        Assert.False(recent.NeedsHistory);
+        Assert.Equal(["m9", "m10"], ReadAll(recent).Select(change => change.Change.Name));
+        Assert.Empty(ReadAll(idle));
+
+        // The feeds notice a compaction with the next change of any kind.
+        async Task CompactAsync(long revision, int nextRevision)
+        {
+            await store.ProposeAsync(new Compact(new Revision(revision)), CancellationToken.None);
+            await PutAsync(store, Secret.Resource, $"s{nextRevision}");
+            await ProcessedAsync(feeds, nextRevision);
+        }
+    }
+
+    [Fact]
     public async Task A_CRD_change_that_a_snapshot_skipped_applies_to_later_watches()
     {
         var state = new StoreState();
