@@ -159,7 +159,17 @@ public sealed partial class DatabaseTests
         await RunAsync($"{Admin} -c 'alter extension citext add table public.lost' -c '{LowOid}'");
         Assert.Contains("public.lost of the database app has 1 rows", await RunAsync($"{Upgrade} patroni:17", 1));
         await RunAsync($"{Admin} -c 'alter extension citext drop table public.lost'");
-        await SqlAsync("insert into t values (2)");
+
+        // The upgrade's session lacks the setting, so it would leave the view empty.
+        await SqlAsync("""
+            create table notes as select $$a$$ tenant;
+            alter table notes enable row level security, force row level security;
+            create policy own on notes using (tenant = current_setting($$app.tenant$$, true));
+            set app.tenant = a;
+            create view own_notes as table notes; create materialized view report as table own_notes
+            """);
+        Assert.Contains("view public.report of the database app reads", await RunAsync($"{Upgrade} patroni:17", 1));
+        await SqlAsync("refresh materialized view report with no data; insert into t values (2)");
         var printed = await RunAsync($"{Upgrade} patroni:17");
         Assert.Equal("nightly\n1", await SqlAsync("table tasks.task; table lost"));
         Assert.StartsWith("1,2\n7MB\n17", await SqlAsync($"{Numbers}; show work_mem; show server_version"));
@@ -169,6 +179,8 @@ public sealed partial class DatabaseTests
         Assert.Contains("the data is of version 17", await RunAsync("controlplane deploy", 1));
         await ReturnAsync(printed);
         Assert.StartsWith($"1,2\n{postgres}", await SqlAsync($"{Numbers}; show server_version"));
+        Assert.Contains("warning: this leaves out the commits since the backup",
+            await RunAsync($"controlplane volume restore shop.postgres-{postgres} --replace --backup absent", 1));
         await RotateWithKubectlAsync();
         Assert.Contains("previous settings",
             await DeployAsync($"postgres: {{version: {postgres}, parameters: {{work_mem: much}}}}", 1));

@@ -15,6 +15,9 @@ for id in $ids; do
   sql -c "select datname from pg_database where oid = $id" >"$dump.name"
   PGDATABASE=`cat "$dump.name"`
   export PGDATABASE
+  sql -d postgresql:// <<'END'
+# include: check-views.sql
+END
   renumber_extensions postgresql://
   pg_dump -U "$ADMIN_USER" -Fc -Z 1 --create --quote-all-identifiers -f "$dump.dump"
   sql -d postgresql:// >"$dump.counts" <<'END'

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
@@ -135,6 +136,17 @@ internal static class VolumeCommand
             + $"{backup.Text("metadata", "creationTimestamp")})";
     }
 
+    private static string? LostCommitsWarningOf(JsonObject restore, string @namespace)
+    {
+        var claim = restore.Text("claim");
+        var backup = restore.Text("backup");
+        if (DatabaseClaimName.Parse(claim) is not { Engine: "postgres" } database) return null;
+        if (RecoveryTarget.OfBackupName(backup) is not null) return null;
+        if (backup.StartsWith(PreviousClaim.NameOf(claim), StringComparison.Ordinal)) return null;
+        return "warning: this leaves out the commits since the backup; to keep them, run instead: "
+            + $"controlplane app db restore postgres -n {@namespace} -a {database.Stem} --time latest";
+    }
+
     private static Option<string?> NodeOption() =>
         Text("--node", "NODE", "The destination (default: a schedulable node)");
 
@@ -164,6 +176,7 @@ internal static class VolumeCommand
             var previous = PreviousClaim.NameOf(claimName);
             if (confirmation is not null && spec.Flag("replace") == true)
             {
+                if (LostCommitsWarningOf(spec, cluster.Namespace) is { } warning) terminal.Error.WriteLine(warning);
                 await notice.PrintBeforeAsync(isUndo: spec.Text("backup") == previous, stop);
                 var loss = $"the current data of claim {cluster.Namespace}/{claimName}";
                 await confirmation.RequireAsync(parsed, loss, stop);
