@@ -18,6 +18,8 @@ public abstract class ShopHosts(ITestOutputHelper output, string manualPage) : R
 
     protected int PostgresVersion { get; private set; }
 
+    protected int RedisVersion { get; private set; }
+
     /// <summary>Precedes every script of <see cref="RunAsync"/>.</summary>
     protected string Variables { get; set; } = "";
 
@@ -47,7 +49,7 @@ public abstract class ShopHosts(ITestOutputHelper output, string manualPage) : R
     {
         await Hosts.StartAsync(hostCount);
         Directory.CreateDirectory(Backups);
-        (PostgresVersion, _) = DatabaseImages.AddTo(Hub);
+        (PostgresVersion, RedisVersion) = DatabaseImages.AddTo(Hub);
         await ServeImagesAsync(hostCount);
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, kubeconfig: "", Hosts.Scratch);
         for (var host = 1; host <= hostCount; host++)

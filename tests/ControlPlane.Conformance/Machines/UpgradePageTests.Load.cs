@@ -9,6 +9,7 @@ public sealed partial class UpgradePageTests
 {
     private const string DeployOrders = $"{Deploy} orders --image orders:1 --host orders.test";
     private const string OrdersSql = "controlplane app db shell -a orders postgres -- -Atc";
+    private const string Redis = "controlplane app db shell -a cache redis --";
 
     private int _jobCount;
 
@@ -42,6 +43,22 @@ public sealed partial class UpgradePageTests
                 10.0.0.$((row % 3 + 1))/$row || true
             done < /dev/null > writes 2>&1 &
             """);
+    }
+
+    private Task<string> StoreResultAndKeyAsync() => RunAsync($$"""
+        mkdir cache
+        echo 'worker: sleep 100000' > cache/Procfile
+        echo 'databases: {redis: {version: {{RedisVersion}} } }' > cache/Appfile.yaml
+        {{Deploy}} cache --from busybox
+        {{Redis}} set greeting hello
+        {{Mirrored}} controlplane job run --name report --image busybox --cpus 10m -- 'echo 42 > $OUTPUT_DIR/sum'
+        """);
+
+    private async Task AssertResultAndKeyAsync()
+    {
+        await UntilAsync(AdminHost, $"{Admin}{Redis} get greeting", "^hello\n$");
+        await RunAsync("rm -rf report; controlplane job fetch report report");
+        Assert.Equal("42\n", await RunAsync("cat report/0/sum"));
     }
 
     private async Task StopWritesAsync()
@@ -96,6 +113,7 @@ public sealed partial class UpgradePageTests
         var rows = await Eventually.BecomesAsync(AcknowledgedRowsAsync, now => now.Length > earlierRows.Length);
         await AssertStoredAsync(rows);
         await AssertDataAsync();
+        await AssertResultAndKeyAsync();
         await Eventually.BecomesAsync(StartedJobsAsync, now => now.Length > earlierJobs.Length);
         await ReportAsync("date; grep -c job= jobs; cut -d ' ' -f 1 writes | uniq -c; sort responses | uniq -c");
     }

@@ -9,7 +9,8 @@ namespace ControlPlane.Conformance.Machines;
 public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHosts(output, "docs/operations/upgrade.md")
 {
     private const int Visitor = 4;
-    private const string Deploy = "env $(cat /etc/default/controlplane-agent) controlplane deploy";
+    private const string Mirrored = "env $(cat /etc/default/controlplane-agent)";
+    private const string Deploy = $"{Mirrored} controlplane deploy";
 
     [SlowFact(IsLongest = true)]
     [Trait("Suite", "Long")]
@@ -22,6 +23,7 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
         await StartAsync(serverCount: 3, released);
         await UntilProxiesRunAsync(released);
         await StartTrafficAsync();
+        await StoreResultAndKeyAsync();
         await StartBacklogAsync();
         await AssertProgressAsync();
         var backups = await BackUpAsync();
