@@ -28,6 +28,11 @@ internal sealed class Census(VisitedCluster cluster, VisitedHost steady)
         new("processes outside pods", Tolerance.None, "grep -ls '/system.slice$' /proc/[0-9]*/cgroup | wc -l"),
         new("processes", Tolerance.TenthOr(10), "ls -d /proc/[0-9]* | wc -l"),
         new("disk MiB", null, $"df -m --output=used {Disk}/ | tail -1"),
+
+        // A deleted namespace's blobs stay for an hour, and its unpacked images until the disk is nearly full.
+        new("registry MiB", null, $"du -sm {Disk}/server/registry 2>&- | cut -f 1"),
+        new("MiB besides images and volumes", Tolerance.TenthOr(128),
+            $"du -sxm --exclude registry --exclude images --exclude volumes {Disk}/ 2>&- | cut -f 1"),
     ];
 
     // Each runs in the daemon's directory of /proc.
