@@ -20,7 +20,10 @@ internal static class PluginPackage
     // A plug-in's source pins the version that it was written for. The API is additive, so this package satisfies them
     // all.
     private static readonly ImmutableArray<string> EarlierVersions =
-        ["0.1.0", "0.2.0", "0.3.0-dev", "0.3.0", "0.4.0-dev", "0.4.0", "0.5.0-dev", "0.5.0", "0.6.0-dev", "0.6.0"];
+    [
+        "0.1.0", "0.2.0", "0.3.0-dev", "0.3.0", "0.4.0-dev", "0.4.0", "0.5.0-dev", "0.5.0", "0.6.0-dev", "0.6.0",
+        "0.7.0-dev", "0.7.0",
+    ];
 
     /// <summary>The version to use in <c>#:package</c>.</summary>
     public static string Version => Product.Version;

@@ -57,7 +57,7 @@ public sealed class PluginTemplateTests
         Assert.Contains("<id>ControlPlane.Plugin</id>", File.ReadAllText(specification));
         Assert.Equal(
             ["0.1.0", "0.2.0", "0.3.0", "0.3.0-dev", "0.4.0", "0.4.0-dev", "0.5.0", "0.5.0-dev", "0.6.0", "0.6.0-dev",
-                "0.7.0-dev"],
+                "0.7.0", "0.7.0-dev"],
             Directory.GetDirectories(Path.GetDirectoryName(directory)!).Select(Path.GetFileName).Order());
     }
 
