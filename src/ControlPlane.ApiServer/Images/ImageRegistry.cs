@@ -1,6 +1,7 @@
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.ImageTags;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Pipeline;
@@ -147,9 +148,16 @@ public sealed class ImageRegistry
             await DeleteUntaggedAsync(await store.ReadAsync(cancellationToken), now - GracePeriod, cancellationToken);
         }
 
-        // A stale view could lack the tag of a blob that this server has acknowledged.
-        var referenced = _tags.ReferencedBlobs(await store.ReadAsync(cancellationToken));
-        foreach (var blob in _blobs.All().Except(referenced)) _blobs.Delete(blob, now - GracePeriod);
+        // An earlier view could lack the namespace or the tag of a blob that this server has acknowledged.
+        var stored = _blobs.All().ToList();
+        var view = await store.ReadAsync(cancellationToken);
+        var namespaces = _context.Values.All<Namespace>(view, null).Select(found => found.Object.Metadata.Uid);
+        var liveUids = namespaces.ToHashSet();
+        foreach (var blob in stored.Except(_tags.ReferencedBlobs(view)))
+        {
+            // No push to a deleted namespace can finish, and no command could free its space.
+            _blobs.Delete(blob, liveUids.Contains(blob.NamespaceUid) ? now - GracePeriod : now);
+        }
     }
 
     private async Task DeleteUntaggedAsync(StoreView view, DateTimeOffset before, CancellationToken cancellationToken)

@@ -116,6 +116,25 @@ public sealed class ImageRegistryTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task GC_frees_the_recent_blobs_of_a_deleted_namespace()
+    {
+        const string Namespaces = "/api/v1/namespaces", Team = "metadata: {name: gone}";
+        byte[] content = [1, 2, 3];
+        Assert.Equal(201, await _admin.CodeAsync("POST", Namespaces, Team));
+        foreach (var name in (string[])["default", "gone"])
+        {
+            var path = $"{name}/web/blobs/uploads/?digest={ContentDigest.Of(content)}";
+            await SendAsync(201, _admin, "POST", path, content);
+        }
+
+        await SendAsync(200, _admin, "DELETE", $"{Namespaces}/gone");
+        Assert.Equal(200, await _admin.CodeAsync("PUT", $"{Namespaces}/gone/finalize", $"{Team}, spec: {{}}"));
+        Assert.Equal(2, FileCount);
+        await _host.Images!.CollectAsync(DateTimeOffset.UtcNow.AddSeconds(1), Stop);
+        Assert.Equal(1, FileCount);
+    }
+
+    [Fact]
     [Trait("FeatureOff", "kept-images"), Trait("FeatureOn", "kept-images")]
     public async Task The_deletion_of_the_last_tag_of_an_image_in_use_must_be_forced()
     {
