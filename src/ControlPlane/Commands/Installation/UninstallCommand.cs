@@ -48,8 +48,7 @@ internal static class UninstallCommand
             var deletion = Deletion.None;
             if (parsed.GetValue(delete))
             {
-                var mayDelete = await ClaimGuard.CheckAsync(paths, parsed.GetValue(deleteClaims), terminal, stop);
-                deletion = mayDelete ? Deletion.All : Deletion.ExceptVolumes;
+                deletion = await ChooseDeletionAsync(paths, parsed.GetValue(deleteClaims), terminal, stop);
                 var deleted = setup is null ? paths : paths.Concat(SetupState.FindCopies());
                 await confirmation.RequireAsync(parsed, $"all data in {string.Join(" and ", deleted)}", stop);
             }
@@ -107,6 +106,10 @@ internal static class UninstallCommand
         return directory.IsRecognized ? ([], [only]) : throw new UserException($"--data {data}: not a data "
             + "directory that this user can read; give the --data of the server or agent, and run as the same user");
     }
+
+    private static async Task<Deletion> ChooseDeletionAsync(
+        List<string> paths, bool deletesClaims, Terminal terminal, CancellationToken stop) =>
+        await ClaimGuard.CheckAsync(paths, deletesClaims, terminal, stop) ? Deletion.All : Deletion.ExceptVolumes;
 
     private static async Task CleanAsync(
         InstalledData directory, string? socket, Deletion deletion, Terminal terminal, CancellationToken stop)
