@@ -18,20 +18,21 @@ internal sealed class Census(VisitedCluster cluster, VisitedHost steady)
     private static readonly string[] Daemons = ["server", "agent"];
     private static readonly string[] KindsWithRetention = ["events", "volumebackups"];
 
-    // How many processes a pod has is up to the pod: PostgreSQL has one for each connection.
+    // How many processes a pod has is up to the pod: PostgreSQL's primary has one for each connection, and moves.
     private static readonly Probe[] HostProbes =
     [
-        new("mounts", Tolerance.None, "wc -l </proc/self/mountinfo"),
+        // Faults move one mount between the hosts.
+        new("mounts", new Tolerance(0, 1, NeedsWarmUp: false), "wc -l </proc/self/mountinfo"),
         new("cgroups", Tolerance.None, "find /sys/fs/cgroup -type d | wc -l"),
         new("links", Tolerance.None, "ip -o link | wc -l"),
         new("nftables rules", Tolerance.None, "nft -a list ruleset | grep -c '# handle'"),
         new("processes outside pods", Tolerance.None, "grep -ls '/system.slice$' /proc/[0-9]*/cgroup | wc -l"),
-        new("processes", Tolerance.TenthOr(10), "ls -d /proc/[0-9]* | wc -l"),
+        new("processes", Tolerance.TenthOr(20), "ls -d /proc/[0-9]* | wc -l"),
         new("disk MiB", null, $"df -m --output=used {Disk}/ | tail -1"),
 
-        // A deleted namespace's blobs stay for an hour, and its unpacked images until the disk is nearly full.
-        new("registry MiB", null, $"du -sm {Disk}/server/registry 2>&- | cut -f 1"),
-        new("MiB besides images and volumes", Tolerance.TenthOr(128),
+        // A team's blobs stay for up to a minute, and its unpacked images until the disk is nearly full.
+        new("registry MiB", Tolerance.TenthOr(256), $"du -sm {Disk}/server/registry 2>&- | cut -f 1"),
+        new("MiB besides images and volumes", Tolerance.TenthOr(16),
             $"du -sxm --exclude registry --exclude images --exclude volumes {Disk}/ 2>&- | cut -f 1"),
     ];
 

@@ -53,7 +53,7 @@ internal sealed class VisitedHost : IAsyncDisposable
 
     /// <param name="seed">The directory that <c>controlplane init</c> has created.</param>
     public Task FormatDiskAsync(string seed) => ShellAsync($"""
-        truncate -s 8G disk.img; mkfs.ext4 -qm0 disk.img
+        truncate -s 12G disk.img; mkfs.ext4 -qm0 disk.img
         mkdir disk; mount -o loop disk.img disk
         cp -a '{seed}' disk/server
         touch {DiskMarker}; sync -f disk
