@@ -5,7 +5,7 @@ namespace ControlPlane.Agent.Linux;
 /// </summary>
 internal sealed class DirectoryFlock : IDisposable
 {
-    private const int Shared = 1, Exclusive = 2, NonBlocking = 4;
+    private const int Shared = 1, Exclusive = 2, NonBlocking = 4, Unlock = 8;
 
     private readonly int _file;
 
@@ -25,7 +25,12 @@ internal sealed class DirectoryFlock : IDisposable
     public static DirectoryFlock? TryAcquireUnused(string directory) =>
         Lock(directory, Native.OpenReadOnly, Exclusive | NonBlocking);
 
-    public void Dispose() => _ = Native.Close(_file);
+    public void Dispose()
+    {
+        // A child that another thread is starting shares the descriptor until its exec, and would keep the lock.
+        _ = FileSyscalls.Lock(_file, Unlock);
+        _ = Native.Close(_file);
+    }
 
     private static DirectoryFlock? Lock(string path, int flags, int operation)
     {

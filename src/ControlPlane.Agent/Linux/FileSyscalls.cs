@@ -148,7 +148,7 @@ internal static unsafe partial class FileSyscalls
     public static int SetAttribute(int directory, string name, string attribute, byte[] value) =>
         Result(SetAttribute(Name($"/proc/self/fd/{directory}/{name}"), Name(attribute), value, (nuint)value.Length, 0));
 
-    /// <summary>Calls <c>flock</c>. Closing the descriptor releases the lock.</summary>
+    /// <summary>Calls <c>flock</c>. Closing the last copy of the descriptor releases the lock.</summary>
     public static int Lock(int descriptor, int operation)
     {
         int result;
