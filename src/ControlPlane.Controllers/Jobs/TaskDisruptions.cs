@@ -4,7 +4,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>Corrects the outcomes of the pods of <c>job run</c> whose exit code hides a disruption.</summary>
+/// <summary>Corrects the outcomes of pods whose exit code hides a disruption.</summary>
 internal static class TaskDisruptions
 {
     private const string Disruption = "DisruptionTarget", PeerDisrupted = "PeerDisrupted";
@@ -12,7 +12,11 @@ internal static class TaskDisruptions
     /// <summary>Returns the pods as the Job counts them. The changes are never stored.</summary>
     public static List<Pod> Apply(Job job, List<Pod> pods)
     {
-        if (JobMarkers.NameOf(job.Metadata) is null) return pods;
+        if (JobMarkers.NameOf(job.Metadata) is null)
+        {
+            return pods.ConvertAll(pod => IsReplacedUncounted(job.Spec, pod) ? WithoutFalseSuccess(pod) : pod);
+        }
+
         var corrected = pods.ConvertAll(
             pod => JobMarkers.WasLost(pod) ? WithDisruption(pod, "HostRebooted") : WithoutFalseSuccess(pod));
         if (job.Spec.Template.Spec.SchedulingGroup is null) return corrected;
@@ -34,6 +38,11 @@ internal static class TaskDisruptions
     }
 
     public static bool HasLostPeer(Pod pod) => pod.Status.Conditions.Find(Disruption)?.Reason == PeerDisrupted;
+
+    // The Job replaces such a pod while it terminates. Any other is counted as failed then, which settles its outcome.
+    private static bool IsReplacedUncounted(JobSpec spec, Pod pod) =>
+        spec.PodReplacementPolicy != "Failed" && pod.Metadata.IsBeingDeleted
+        && PodFailureRules.Evaluate(spec, pod).Action == "Ignore";
 
     // A task that saves a checkpoint on SIGTERM usually exits with 0.
     private static Pod WithoutFalseSuccess(Pod pod) =>

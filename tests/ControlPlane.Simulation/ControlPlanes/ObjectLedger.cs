@@ -39,6 +39,7 @@ internal sealed class ObjectLedger
 
     // The UIDs of pods that a Job counted as failed while they were terminating. A later success does not count.
     private readonly HashSet<string> _countedAsFailed = [];
+    private readonly HashSet<string> _countedAsSucceeded = [];
     private readonly HashSet<(string CronJob, string Slot)> _started = [];
 
     // The UIDs of the guarded service's pods that have been ready and were not evicted while ready.
@@ -160,6 +161,7 @@ internal sealed class ObjectLedger
         var job = StoredObjects.ToObject(Job.Resource, changed).As<Job>();
         if (!_completions.ContainsKey(job.Metadata.Uid)) return;
         _countedAsFailed.UnionWith(job.Status.UncountedTerminatedPods?.Failed ?? []);
+        _countedAsSucceeded.UnionWith(job.Status.UncountedTerminatedPods?.Succeeded ?? []);
         var counted = _counted.GetValueOrDefault(job.Metadata.Uid);
         Guarantee.That(
             job.Status.Succeeded <= counted, (job, counted),
@@ -284,6 +286,10 @@ internal sealed class ObjectLedger
     {
         if (pod.Status.Phase != "Succeeded" || !IsTracked(pod) || pod.Metadata.ControllerRef is not { } job) return;
         if (_countedAsFailed.Contains(pod.Metadata.Uid)) return;
+
+        // A pod that was stopped for another may run again, however it has exited.
+        var wasStopped = pod.Metadata.IsBeingDeleted && pod.Status.Conditions.IsTrue("DisruptionTarget");
+        if (wasStopped && !_countedAsSucceeded.Contains(pod.Metadata.Uid)) return;
         _counted[job.Uid] = _counted.GetValueOrDefault(job.Uid) + 1;
     }
 

@@ -24,13 +24,35 @@ public sealed class ReclaimedPodTests
     public void A_reclaimed_pod_is_no_failure_unless_the_Job_says_so(string spec, bool isReclaimed, int failedCount)
     {
         var job = Read<Job>($"{{'metadata':{{'name':'j'}},'spec':{{{spec}}}}}");
-        var mark = isReclaimed ? $",{{'type':'{Reclaiming.ReclaimedCondition}','status':'True'}}" : "";
-        var pod = Read<Pod>("{'metadata':{'name':'p','uid':'u','deletionTimestamp':'2026-01-01T00:00:00Z',"
-            + $"'finalizers':['{JobPods.TrackingFinalizer}']}},'status':{{'phase':'Failed',"
-            + $"'conditions':[{{'type':'DisruptionTarget','status':'True'}}{mark}]}}}}");
-        var counts = JobPodCounts.Of(job, [pod], countsTerminating: true);
+        var counts = JobPodCounts.Of(job, [Stopped(PodPhase.Failed, isReclaimed)], countsTerminating: true);
         Assert.Equal(failedCount, counts.Failed);
         Assert.Single(counts.Releasable(isFinishing: false));
+    }
+
+    [Theory]
+    [InlineData("", true, 0)]
+    [InlineData("'completionMode':'Indexed','completions':1", true, 0)]
+    [InlineData("", false, 1)]
+    [InlineData("'backoffLimit':0", true, 1)]
+    [InlineData("'podReplacementPolicy':'Failed'", true, 1)]
+    public void A_reclaimed_pod_that_exits_with_0_is_no_success_if_the_Job_replaces_it(
+        string spec, bool isReclaimed, int succeededCount)
+    {
+        var job = Read<Job>($"{{'metadata':{{'name':'j'}},'spec':{{{spec}}}}}");
+        var pods = TaskDisruptions.Apply(job, [Stopped(PodPhase.Succeeded, isReclaimed)]);
+        var counts = JobPodCounts.Of(job, pods, countsTerminating: job.Spec.PodReplacementPolicy is null);
+        Assert.Equal(succeededCount, counts.Succeeded);
+        Assert.Equal(0, counts.Failed);
+        Assert.Single(counts.Releasable(isFinishing: false));
+    }
+
+    private static Pod Stopped(string phase, bool isReclaimed)
+    {
+        var mark = isReclaimed ? $",{{'type':'{Reclaiming.ReclaimedCondition}','status':'True'}}" : "";
+        return Read<Pod>("{'metadata':{'name':'p','uid':'u','deletionTimestamp':'2026-01-01T00:00:00Z',"
+            + "'annotations':{'batch.kubernetes.io/job-completion-index':'0'},"
+            + $"'finalizers':['{JobPods.TrackingFinalizer}']}},'status':{{'phase':'{phase}',"
+            + $"'conditions':[{{'type':'DisruptionTarget','status':'True'}}{mark}]}}}}");
     }
 
     private static T Read<T>(string json) where T : class, IResource<T> =>
