@@ -10,9 +10,13 @@ internal static class HoldStarter
     {
         var started = new List<ScheduledPod>();
         var nominated = state.InFlight(SchedulingPhase.Nominated);
-        if (nominated.Exists(pod => pod.Class.IsRevocable)) state.Revocable.Refresh();
         nominated.RemoveAll(pod => pod.Gang?.SelfAndAncestors.Any(gang => gang.Held.Count > 0) == true);
-        foreach (var pod in nominated) Start(new PodHold(state, [pod]));
+        var borrowers = nominated.FindAll(pod => pod.Class.IsRevocable);
+        foreach (var pod in nominated.FindAll(pod => !pod.Class.IsRevocable)) Start(new PodHold(state, [pod]));
+
+        // The regular pods may have taken what their nodes could lend.
+        if (borrowers.Count > 0) state.Revocable.Refresh();
+        foreach (var pod in borrowers) Start(new PodHold(state, [pod]));
         state.Promotion.Protect(started);
         foreach (var gang in state.Gangs.All)
         {

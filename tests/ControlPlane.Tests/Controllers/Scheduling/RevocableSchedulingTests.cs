@@ -1,8 +1,11 @@
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
+using ControlPlane.Scheduling.Holds;
+using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 
@@ -51,6 +54,30 @@ public sealed class RevocableSchedulingTests : IAsyncDisposable
         _cluster.AddPod("regular", 1);
         Assert.False(Reclaiming.IsRevocable(await _cluster.BoundAsync("regular")));
         Assert.True(Assert.Single(Borrowers).IsAlive);
+    }
+
+    [Fact]
+    public void A_nominated_borrower_does_not_start_on_what_a_regular_pod_has_just_taken()
+    {
+        _cluster.AddQueue("a", Preemptible);
+        _cluster.AddNode("full", 1);
+        _cluster.AddPod("victim", 1, more: "'nodeName':'full'");
+        _cluster.AddPod("regular", 1);
+        _cluster.AddPod("borrower", 7, "a");
+        var state = new ClusterState();
+        var objects = _cluster.Api.All().OrderBy(item => item.Resource == Pod.Resource);
+        foreach (var item in _cluster.Api.All(Namespace.Resource).Concat(objects)) state.Apply(Given.Added(item));
+        state.Refresh();
+
+        var regular = state.Waiting.Single(pod => pod.Pod.Name == "regular");
+        var borrower = state.Waiting.Single(pod => pod.Pod.Name == "borrower");
+        state.SetVictim(state.PodsOn("full").Single(), true);
+        state.Nominate(regular, state.Nodes.RowOf("full"));
+        borrower.Queue.ChangeClass(borrower, borrower.Class.AsRevocable(state.Nodes));
+        state.Nominate(borrower, state.Nodes.RowOf("n"));
+
+        Assert.Same(regular, Assert.Single(HoldStarter.StartPods(state)));
+        Assert.Equal("n", regular.NodeName);
     }
 
     [Theory]
