@@ -1,8 +1,8 @@
 namespace ControlPlane.Server.Hosting;
 
 /// <summary>
-/// Returns memory to the OS after a burst of work. The runtime collects only on allocation, so an idle server would
-/// keep the garbage from lists and large objects for hours.
+/// Returns memory to the OS after a burst of work. The runtime collects only on allocation, so an idle server or
+/// agent would keep the garbage from lists, large objects and deleted pods for hours.
 /// </summary>
 internal static class IdleGc
 {

@@ -111,6 +111,8 @@ internal static class AgentCommand
         AgentOptions options, ConsoleLog log, Terminal terminal, CancellationToken stop)
     {
         await AgentCleanup.StopOtherRuntimeAsync(options, stop);
+        await using var tasks = new TaskSupervisor(log, options.Time);
+        tasks.Run("idle-gc", IdleGc.RunAsync);
         await using var agent = new AgentHost(options);
         await agent.StartAsync(stop);
         log.LogInformation("registering {Nodes} …", Count(agent.NodeNames));
