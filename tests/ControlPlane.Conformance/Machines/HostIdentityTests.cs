@@ -107,10 +107,10 @@ public sealed partial class HostIdentityTests(ITestOutputHelper output)
     private async Task BootCopyAsync()
     {
         await Hosts.OkAsync(3, $"""
-            mkdir -p /run/disk/var/lib /run/disk/etc/systemd/system
-            for own in /var/lib /etc/systemd/system; do mount --bind $own /run/disk$own; done
-            tar -cSf {DiskImage} --xattrs -C /run/disk .{Root} ./etc/systemd/system || [ $? = 1 ]
-            umount /run/disk/var/lib /run/disk/etc/systemd/system
+            mounts='/var/lib /etc/systemd/system /usr/local/bin'
+            for own in $mounts; do mkdir -p /run/disk$own; mount --bind $own /run/disk$own; done
+            tar -cSf {DiskImage} --xattrs -C /run/disk .{Root} ./etc/systemd/system ./usr/local/bin || [ $? = 1 ]
+            for own in $mounts; do umount /run/disk$own; done
             """);
         await AssertWholeAsync();
         await Hosts.OkAsync(Spare, $"tar -xf {DiskImage} --xattrs -C /");

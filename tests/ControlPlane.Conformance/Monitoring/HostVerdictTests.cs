@@ -140,6 +140,10 @@ public sealed class HostVerdictTests(ITestOutputHelper output) : ShopHosts(outpu
     {
         foreach (var fault in faults) await Hosts.OkAsync(fault.Host, fault.Repair);
         await UntilPostedAsync(inbox, "Resolved", faults);
+
+        // A node is ready once its agent reaches one server. It connects to each of the others on its own.
+        await Eventually.BecomesAsync(
+            () => admin.RunAsync(null, null, "status", "--check"), status => status.ExitCode == 0);
         await AssertClearAsync(admin);
     }
 
