@@ -36,10 +36,13 @@ internal sealed class Census(VisitedCluster cluster, VisitedHost steady)
             $"du -sxm --exclude registry --exclude images --exclude volumes {Disk}/ 2>&- | cut -f 1"),
     ];
 
+    private static readonly Probe Memory =
+        new("private KiB", Tolerance.TenthOr(2048), "grep ^RssAnon: status | tr -dc 0-9");
+
     // Each runs in the daemon's directory of /proc.
     private static readonly Probe[] DaemonProbes =
     [
-        new("private KiB", Tolerance.TenthOr(2048), "grep ^RssAnon: status | tr -dc 0-9"),
+        Memory,
         new("threads", Tolerance.TenthOr(4), "ls task | wc -l"),
         new("sockets", Tolerance.TenthOr(8), "ls -l fd | grep -c socket:"),
 
@@ -49,13 +52,27 @@ internal sealed class Census(VisitedCluster cluster, VisitedHost steady)
         new("all descriptors", Tolerance.TenthOr(8), "ls fd | wc -l"),
     ];
 
+    // The lowest sample of each probe since the last census.
+    private readonly Dictionary<Measure, long> _lowest = [];
+
+    /// <summary>Samples memory until a task ends. Only its value after a collection is free of garbage.</summary>
+    public async Task SampleMemoryAsync(Task until)
+    {
+        while (!until.IsCompleted)
+        {
+            await SampleDaemonsAsync([Memory]);
+            await Task.Delay(SampleInterval);
+        }
+    }
+
     public async Task<Dictionary<Measure, long>> CountAsync()
     {
         await Task.WhenAll(SpreadAsync("shop"), SpreadAsync("orders"));
         foreach (var host in cluster.Hosts) await UntilPodDirectoriesMatchAsync(host);
 
-        var census = new Dictionary<Measure, long>();
-        await SampleHostsAsync(census);
+        await SampleHostsAsync();
+        var census = new Dictionary<Measure, long>(_lowest);
+        _lowest.Clear();
         await MeasureIdleCpuAsync(census);
         await CountSeriesAsync(census, "server", "/metrics");
         await CountSeriesAsync(census, "agent", $"/api/v1/nodes/{steady.Name}/proxy/metrics");
@@ -96,29 +113,31 @@ internal sealed class Census(VisitedCluster cluster, VisitedHost steady)
     }
 
     // The lowest of several samples leaves out what a probe or a request holds for a moment.
-    private async Task SampleHostsAsync(Dictionary<Measure, long> census)
+    private async Task SampleHostsAsync()
     {
         for (var index = 0; index < SampleCount; index++)
         {
             await Task.Delay(SampleInterval);
             foreach (var host in cluster.Hosts) await SampleAsync(host, host.Name, "/", HostProbes);
-            foreach (var daemon in Daemons)
-            {
-                await SampleAsync(steady, daemon, $"/proc/$(cat /run/{daemon}.pid)", DaemonProbes);
-            }
+            await SampleDaemonsAsync(DaemonProbes);
         }
+    }
 
-        async Task SampleAsync(VisitedHost host, string subject, string directory, Probe[] probes)
+    private async Task SampleDaemonsAsync(Probe[] probes)
+    {
+        foreach (var daemon in Daemons) await SampleAsync(steady, daemon, $"/proc/$(cat /run/{daemon}.pid)", probes);
+    }
+
+    private async Task SampleAsync(VisitedHost host, string subject, string directory, Probe[] probes)
+    {
+        var script = $"cd {directory}" + string.Concat(probes.Select(probe => $"; echo $({probe.Script})"));
+        var values = LinesOf(await host.InsideAsync(script)).Select(line => long.Parse(line)).ToList();
+        Assert.Equal(probes.Length, values.Count);
+        foreach (var (probe, value) in probes.Zip(values))
         {
-            var script = $"cd {directory}" + string.Concat(probes.Select(probe => $"; echo $({probe.Script})"));
-            var values = LinesOf(await host.InsideAsync(script)).Select(line => long.Parse(line)).ToList();
-            Assert.Equal(probes.Length, values.Count);
-            foreach (var (probe, value) in probes.Zip(values))
-            {
-                Assert.True(value > 0, $"{subject} has no {probe.Name}, so `{probe.Script}` does not count them");
-                var measure = new Measure($"{subject} {probe.Name}", probe.Tolerance);
-                census[measure] = Math.Min(value, census.GetValueOrDefault(measure, long.MaxValue));
-            }
+            Assert.True(value > 0, $"{subject} has no {probe.Name}, so `{probe.Script}` does not count them");
+            var measure = new Measure($"{subject} {probe.Name}", probe.Tolerance);
+            _lowest[measure] = Math.Min(value, _lowest.GetValueOrDefault(measure, long.MaxValue));
         }
     }
 

@@ -65,7 +65,9 @@ public sealed class SoakTests(WritingApp app, ITestOutputHelper output) : IClass
         var end = _clock.Elapsed + _settings.Duration;
         while (_history.CycleCount < CensusHistory.CyclesMin || _clock.Elapsed < end)
         {
-            var seen = await VisitDuringCycleAsync(faults.Next(), status);
+            var cycle = VisitDuringCycleAsync(faults.Next(), status);
+            await census.SampleMemoryAsync(until: cycle);
+            var seen = await cycle;
             foreach (var visit in seen.Where(visit => visit is { Row: not null, Failure: null }))
             {
                 orders.Record($"{visit.Row}");

@@ -9,10 +9,11 @@ namespace ControlPlane.Conformance.Soak;
 /// <summary>Compares <c>controlplane status</c> with what visitors see.</summary>
 internal sealed class StatusMonitor(Outlets outlets, Action<string> fail)
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(3);
-
     // An outage of this length must have reached `status`.
     private static readonly TimeSpan DetectionTime = TimeSpan.FromSeconds(10);
+
+    // A new primary has its role a moment before it commits, so `status` may see the end of an outage this early.
+    private static readonly TimeSpan LeadTime = TimeSpan.FromSeconds(3);
 
     /// <summary>How often <c>status</c> was compared during an outage.</summary>
     public int OutageSampleCount { get; private set; }
@@ -24,14 +25,12 @@ internal sealed class StatusMonitor(Outlets outlets, Action<string> fail)
         {
             var askedAt = visits.Now;
             var status = await RunStatusAsync();
-            var seen = await visits.BetweenAsync(askedAt - DetectionTime, visits.Now);
+            var seen = await visits.BetweenAsync(askedAt - DetectionTime, visits.Now + LeadTime);
             if (askedAt > DetectionTime && !seen.Exists(visit => visit is { Row: not null, Failure: null }))
             {
                 OutageSampleCount++;
                 if (!ReportsOutage(status)) fail($"all writes have failed for {DetectionTime}, but status: {status}");
             }
-
-            await Task.Delay(Interval);
         }
     }
 
