@@ -89,7 +89,9 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
             """);
         Assert.Matches("1000\n(.*\n)+ray +ann +Succeeded", gang.Output);
 
-        const string task = "'[ $DEVICES != a1 ]; until [ -e /data/go ]; do sleep 1; done'";
+        // Another node does better once its tasks have outlasted the failures by a second. The sleep bounds how many
+        // tasks fail until then, however fast the host starts them.
+        const string task = "'sleep 1; [ $DEVICES != a1 ]; until [ -e /data/go ]; do sleep 1; done'";
         await using var sweep = _cluster.Start($"{run} --name lr --array 0-23 --volume images:/data -- sh -ec {task}");
         await sweep.WaitForLineAsync("the job now avoids machine-1");
         _cluster.Write("images/go", "");
