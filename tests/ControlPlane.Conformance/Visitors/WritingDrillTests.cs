@@ -15,6 +15,9 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
 
     private static readonly TimeSpan MaintenanceDuration = TimeSpan.FromSeconds(20);
 
+    // After an outage of the API, Patroni's standbys take no role for this long, which would delay the next drill's.
+    private static readonly TimeSpan FailsafeDuration = TimeSpan.FromSeconds(20);
+
     private readonly VisitedCluster _cluster = app.Cluster;
 
     [SlowFact]
@@ -62,8 +65,12 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         await app.EnsureStartedAsync();
         var victim = await app.UntilHealthyAsync();
         await app.ConcentrateOnAsync(victim);
-        await JudgeAsync(
-            victim, WriteSecondsMax, visits => HoldAsync(visits, StopQuorumAsync, victim, VisitorDrill.FaultDuration));
+        await JudgeAsync(victim, WriteSecondsMax, async visits =>
+        {
+            await HoldAsync(visits, StopQuorumAsync, victim, VisitorDrill.FaultDuration);
+            await _cluster.UntilHealthyAsync();
+            await visits.BetweenAsync(visits.Now, visits.Now + FailsafeDuration);
+        });
         Assert.Equal([victim], app.Holders);
     }
 
