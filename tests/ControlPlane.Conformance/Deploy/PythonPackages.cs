@@ -42,7 +42,8 @@ internal static class PythonPackages
         all.Add(($"{info}/METADATA", Encoding.UTF8.GetBytes(metadata)));
         all.Add(($"{info}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"u8.ToArray()));
         all.Add(($"{info}/RECORD", Encoding.UTF8.GetBytes(string.Concat(all.Select(file => $"{file.Path},,\n")))));
-        var bytes = new MemoryStream();
+        const int HeaderBytesMax = 1024;
+        var bytes = new MemoryStream(all.Sum(file => file.Content.Length + HeaderBytesMax));
         using (var zip = new ZipArchive(bytes, ZipArchiveMode.Create, leaveOpen: true))
         {
             foreach (var (path, content) in all)

@@ -78,7 +78,10 @@ internal sealed class TestImage
     /// <summary>Builds a tar archive of these entries.</summary>
     public static byte[] Layer(params ReadOnlySpan<TarEntry> entries)
     {
-        var bytes = new MemoryStream();
+        // Without room for the headers, the stream would double after the last byte of a large file.
+        const int HeaderBytesMax = 4096;
+        var capacity = entries.ToArray().Sum(entry => entry.Length + HeaderBytesMax);
+        var bytes = new MemoryStream((int)capacity);
         using (var writer = new TarWriter(bytes, leaveOpen: true))
         {
             foreach (var entry in entries) writer.WriteEntry(entry);
