@@ -13,7 +13,7 @@ internal sealed class SharedParts<T>
 {
     private const int SlotCount = 1024, SizeMaxBytes = 8 * 1024;
 
-    private readonly Entry?[] _slots = new Entry?[SlotCount];
+    private readonly Entry?[] _slots = SharedPartCaches.Create<Entry>(SlotCount);
 
     // A larger value is identified by its digest, and is cached only while an object refers to it.
     private readonly LargeEntry?[] _largeSlots = new LargeEntry?[byte.MaxValue + 1];

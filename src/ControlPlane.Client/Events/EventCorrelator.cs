@@ -19,16 +19,25 @@ internal sealed class EventCorrelator(string? host = null)
     private static readonly TimeSpan Window = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan RefillTime = TimeSpan.FromMinutes(5);
 
+    // The server has deleted the Event by then.
+    private static readonly TimeSpan SeriesLifetime = TimeSpan.FromHours(1);
+    private static readonly TimeSpan SweepInterval = TimeSpan.FromMinutes(1);
+
     private readonly Dictionary<string, Series> _series = [];
     private readonly Dictionary<string, SimilarEvents> _similar = [];
     private readonly Dictionary<string, TokenBucket> _buckets = [];
     private ulong _lastStamp;
+    private DateTimeOffset _sweptAt;
+
+    /// <summary>The number of series, groups of similar events and budgets that are remembered.</summary>
+    public int EntryCount => _series.Count + _similar.Count + _buckets.Count;
 
     /// <summary>
     /// Adds an occurrence to its series and returns the series, or null if the occurrence is rate-limited.
     /// </summary>
     public Series? Correlate(string component, PlanStep.Event occurrence, DateTimeOffset now)
     {
+        ForgetExpired(now);
         ClearWhenFull();
         var budget = occurrence.Type == "Warning" ? occurrence.Reason : "";
         if (!IsAllowed($"{component}|{occurrence.Uid}|{occurrence.About}|{budget}", now)) return null;
@@ -55,7 +64,7 @@ internal sealed class EventCorrelator(string? host = null)
     private bool IsAllowed(string key, DateTimeOffset now)
     {
         var bucket = _buckets.GetValueOrDefault(key, new(BurstMax, now));
-        var refilled = Math.Min(BurstMax, bucket.Left + Math.Max(0, (now - bucket.At) / RefillTime));
+        var refilled = bucket.LeftAt(now);
         var isAllowed = refilled >= 1;
         _buckets[key] = new(isAllowed ? refilled - 1 : refilled, now);
         return isAllowed;
@@ -67,6 +76,24 @@ internal sealed class EventCorrelator(string? host = null)
         similar.Last = now;
         if (similar.Messages.Count < DistinctMax) similar.Messages.Add(message);
         return !similar.Messages.Contains(message);
+    }
+
+    // Most objects are short-lived, and would otherwise fill the tables.
+    private void ForgetExpired(DateTimeOffset now)
+    {
+        if ((now - _sweptAt).Duration() < SweepInterval) return;
+        _sweptAt = now;
+        RemoveWhere(_series, series => now - series.Last > SeriesLifetime);
+        RemoveWhere(_similar, similar => now - similar.Last > Window);
+        RemoveWhere(_buckets, bucket => bucket.LeftAt(now) >= BurstMax);
+    }
+
+    private static void RemoveWhere<T>(Dictionary<string, T> table, Func<T, bool> isExpired)
+    {
+        foreach (var (key, value) in table)
+        {
+            if (isExpired(value)) table.Remove(key);
+        }
     }
 
     // A repeat of a forgotten series becomes a new Event, so the recent series are kept.
@@ -82,7 +109,10 @@ internal sealed class EventCorrelator(string? host = null)
         if (_buckets.Count > SeriesMax) _buckets.Clear();
     }
 
-    private readonly record struct TokenBucket(double Left, DateTimeOffset At);
+    private readonly record struct TokenBucket(double Left, DateTimeOffset At)
+    {
+        public double LeftAt(DateTimeOffset now) => Math.Min(BurstMax, Left + Math.Max(0, (now - At) / RefillTime));
+    }
 
     private sealed class SimilarEvents
     {

@@ -34,7 +34,8 @@ internal static class IdleGc
     public static bool CanCompact(long recentBytes, long liveBytes) =>
         recentBytes <= IdleAllocationBytes && liveBytes <= LiveBytesMax;
 
-    public static async Task RunAsync(CancellationToken cancellationToken)
+    /// <param name="dropCaches">Runs before each compaction, unless it is null.</param>
+    public static async Task RunAsync(Action? dropCaches, CancellationToken cancellationToken)
     {
         var allocated = 0L;
         var collected = 0L;
@@ -54,6 +55,7 @@ internal static class IdleGc
             var live = heap.Index > previous ? heap.HeapSizeBytes - heap.FragmentedBytes : GC.GetTotalMemory(false);
             if (live > LiveBytesMax) await Task.Delay(LargeHeapInterval, TimeProvider.System, cancellationToken);
             if (!CanCompact(GC.GetTotalAllocatedBytes() - collected, live)) continue;
+            dropCaches?.Invoke();
             // The only mode that releases memory immediately.
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         }

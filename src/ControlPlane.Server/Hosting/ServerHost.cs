@@ -222,7 +222,7 @@ internal sealed class ServerHost : IAsyncDisposable
 
     private void StartGcTasks()
     {
-        _tasks.Run("idle-gc", IdleGc.RunAsync);
+        _tasks.Run("idle-gc", token => IdleGc.RunAsync(dropCaches: null, token));
         _tasks.Run("small-heap-gc", SmallHeapGc.RunAsync);
         _tasks.Run("heap-gc", HeapGrowthGc.RunAsync);
     }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
@@ -112,7 +113,7 @@ internal static class AgentCommand
     {
         await AgentCleanup.StopOtherRuntimeAsync(options, stop);
         await using var tasks = new TaskSupervisor(log, options.Time);
-        tasks.Run("idle-gc", IdleGc.RunAsync);
+        tasks.Run("idle-gc", token => IdleGc.RunAsync(SharedPartCaches.Clear, token));
         await using var agent = new AgentHost(options);
         await agent.StartAsync(stop);
         log.LogInformation("registering {Nodes} …", Count(agent.NodeNames));

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
 
 namespace ControlPlane.Tests.Api.Views;
 
@@ -53,6 +54,19 @@ public sealed class SharedPartTests
         static PodStatus StatusWith(string id) => new ResourceObject(Pod.Resource, "n", id, id, 1,
             Encoding.UTF8.GetBytes($$"""{"status":{"containerStatuses":[{"containerID":"{{id}}"}]} }"""))
             .As<Pod>().Status;
+    }
+
+    [Fact]
+    public void A_cleared_cache_keeps_no_part()
+    {
+        var json = """{"metadata":{"labels":{"cleared":"yes"}}}"""u8;
+        var before = JsonSerializer.Deserialize(json, Pod.TypeInfo)!.Metadata.Labels;
+
+        SharedPartCaches.Clear();
+
+        var after = JsonSerializer.Deserialize(json, Pod.TypeInfo)!.Metadata.Labels;
+        Assert.NotSame(before, after);
+        Assert.Equal(before, after);
     }
 
     [Fact]

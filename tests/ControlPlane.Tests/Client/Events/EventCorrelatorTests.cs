@@ -72,6 +72,26 @@ public sealed class EventCorrelatorTests
         }
     }
 
+    [Fact]
+    public void An_object_is_forgotten_an_hour_after_its_last_event()
+    {
+        for (var index = 0; index < 100; index++) Correlate("once", 0, uid: $"gone-{index}");
+        var kept = Correlate("again", 1800);
+
+        Assert.Same(kept, Correlate("again", 3601));
+        Assert.Equal(3, _correlator.EntryCount);
+    }
+
+    [Fact]
+    public void A_budget_is_remembered_until_it_has_refilled()
+    {
+        for (var i = 0; i < 25; i++) Correlate("again", 0);
+
+        var allowedCount = Enumerable.Range(0, 25).Count(_ => Correlate("again", 7000) is not null);
+
+        Assert.Equal(7000 / 300, allowedCount);
+    }
+
     private EventCorrelator.Series? Correlate(string message, int second, string uid = "uid-1") =>
         _correlator.Correlate("job-controller", Occurrence(message, uid), Start.AddSeconds(second));
 
