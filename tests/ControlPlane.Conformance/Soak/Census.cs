@@ -14,6 +14,9 @@ internal sealed class Census(VisitedCluster cluster, VisitedHost steady)
     private const int MillisecondsPerTick = 10;
     private const string Disk = "/proc/$(cat /run/agent.pid)/cwd";
 
+    // The leader creates it when a node first falls silent, which can be in any cycle.
+    private const string SuspectList = "lease.coordination.k8s.io/controlplane-silent-nodes";
+
     private static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(2);
     private static readonly string[] Daemons = ["server", "agent"];
     private static readonly string[] KindsWithRetention = ["events", "volumebackups"];
@@ -169,7 +172,7 @@ internal sealed class Census(VisitedCluster cluster, VisitedHost steady)
         var served = LinesOf(await cluster.Kubectl.OkAsync("api-resources", "--verbs=watch", "-o=name"));
         var kinds = served.Where(kind => !KindsWithRetention.Contains(kind.Split('.')[0]));
         var names = LinesOf(await cluster.Kubectl.OkAsync("get", string.Join(',', kinds), "-A", "-o=name"));
-        foreach (var (kind, count) in names.CountBy(name => name.Split('/')[0]))
+        foreach (var (kind, count) in names.Where(name => name != SuspectList).CountBy(name => name.Split('/')[0]))
         {
             census[new($"objects of {kind}", Tolerance.None)] = count;
         }
