@@ -68,6 +68,11 @@ public sealed class ScreenshotTests(ITestOutputHelper output) : IAsyncDisposable
             "find [data-chart=Latency]", "find [data-chart=Memory]", "see at that backup", "picture app");
 
         await kubectl.OkWithInputAsync(Teams + string.Concat(Workloads()), "apply", "-f", "-");
+
+        // Queues' shares and the hosts' usage follow the pods by some seconds.
+        await kubectl.OkAsync("wait", "queue/research", "--for=jsonpath={.status.waiting.pods}=2");
+        await browser.DoAsync("open /", @"find text=/^2\d\d(\.\d+)? used$/");
+
         await kubectl.OkAsync("-n", "payments", "set", "env", "deployment/checkout", "LEDGER=ledger-db");
         await browser.DoAsync("open /", "see ledger-db:5432", "see see the waiting line", "see is crash-looping",
             "picture now", "open /o/apps/deployments/payments/checkout", "find #lines div", "see is crash-looping",
