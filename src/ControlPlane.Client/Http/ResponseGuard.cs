@@ -1,4 +1,5 @@
 using System.Net;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Client.Http;
@@ -16,7 +17,8 @@ internal sealed class ResponseGuard(TimeSpan? timeout = null)
     // A server cancels a write after 60 s, and its own error says more than ours.
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(70);
 
-    // A snapshot or a key rotation takes time in proportion to the store.
+    // A snapshot or a key rotation takes time in proportion to the store. A listing of the backup storage also waits
+    // for a stalled request to S3, which the server repeats after 30 s.
     private static readonly TimeSpan AdministrationTimeout = TimeSpan.FromMinutes(5);
 
     /// <summary>Sends a request, and returns once the headers have arrived.</summary>
@@ -65,6 +67,7 @@ internal sealed class ResponseGuard(TimeSpan? timeout = null)
         var isAdministration = path.Contains("/controlplane/v1/", StringComparison.Ordinal);
         if (method != HttpMethod.Get) return isAdministration ? AdministrationTimeout : WriteTimeout;
         var isSnapshot = isAdministration && path.EndsWith("/snapshot", StringComparison.Ordinal);
-        return isSnapshot ? AdministrationTimeout : ReadTimeout;
+        var listsBackups = path.EndsWith(BackupHistoryList.Path, StringComparison.Ordinal);
+        return isSnapshot || listsBackups ? AdministrationTimeout : ReadTimeout;
     }
 }
