@@ -5,7 +5,7 @@ namespace ControlPlane.Scheduling.Holds;
 /// <summary>Tries to start the owner of each <see cref="Hold"/>.</summary>
 internal static class HoldStarter
 {
-    /// <summary>Returns the nominated pods that fit now, for binding: single pods, and then gangs.</summary>
+    /// <summary>Returns the nominated pods that fit now, for binding: single pods, gangs, and then borrowers.</summary>
     public static List<ScheduledPod> StartPods(ClusterState state)
     {
         var started = new List<ScheduledPod>();
@@ -13,10 +13,6 @@ internal static class HoldStarter
         nominated.RemoveAll(pod => pod.Gang?.SelfAndAncestors.Any(gang => gang.Held.Count > 0) == true);
         var borrowers = nominated.FindAll(pod => pod.Class.IsRevocable);
         foreach (var pod in nominated.FindAll(pod => !pod.Class.IsRevocable)) Start(new PodHold(state, [pod]));
-
-        // The regular pods may have taken what their nodes could lend.
-        if (borrowers.Count > 0) state.Revocable.Refresh();
-        foreach (var pod in borrowers) Start(new PodHold(state, [pod]));
         state.Promotion.Protect(started);
         foreach (var gang in state.Gangs.All)
         {
@@ -27,6 +23,9 @@ internal static class HoldStarter
             Start(new PodHold(state, [.. gang.Held], gang));
         }
 
+        // The regular pods may have taken what their nodes could lend.
+        if (borrowers.Count > 0) state.Revocable.Refresh();
+        foreach (var pod in borrowers) Start(new PodHold(state, [pod]));
         return started;
 
         void Start(PodHold hold)

@@ -56,27 +56,33 @@ public sealed class RevocableSchedulingTests : IAsyncDisposable
         Assert.True(Assert.Single(Borrowers).IsAlive);
     }
 
-    [Fact]
-    public void A_nominated_borrower_does_not_start_on_what_a_regular_pod_has_just_taken()
+    [Theory]
+    [InlineData("")]
+    [InlineData("'schedulingGroup':{'podGroupName':'gang'}")]
+    public void A_nominated_borrower_does_not_start_on_what_a_regular_pod_has_just_taken(string regularSpec)
     {
         _cluster.AddQueue("a", Preemptible);
         _cluster.AddNode("full", 1);
         _cluster.AddPod("victim", 1, more: "'nodeName':'full'");
-        _cluster.AddPod("regular", 1);
+        _cluster.AddPod("regular", 1, more: regularSpec);
+        _cluster.AddPod("peer", 0, more: regularSpec);
         _cluster.AddPod("borrower", 7, "a");
         var state = new ClusterState();
+        state.Apply(Given.Added(Given.PodGroup("gang", minCount: 2)));
         var objects = _cluster.Api.All().OrderBy(item => item.Resource == Pod.Resource);
         foreach (var item in _cluster.Api.All(Namespace.Resource).Concat(objects)) state.Apply(Given.Added(item));
         state.Refresh();
 
         var regular = state.Waiting.Single(pod => pod.Pod.Name == "regular");
+        var peer = state.Waiting.Single(pod => pod.Pod.Name == "peer");
         var borrower = state.Waiting.Single(pod => pod.Pod.Name == "borrower");
         state.SetVictim(state.PodsOn("full").Single(), true);
         state.Nominate(regular, state.Nodes.RowOf("full"));
+        state.Nominate(peer, state.Nodes.RowOf("full"));
         borrower.Queue.ChangeClass(borrower, borrower.Class.AsRevocable(state.Nodes));
         state.Nominate(borrower, state.Nodes.RowOf("n"));
 
-        Assert.Same(regular, Assert.Single(HoldStarter.StartPods(state)));
+        Assert.Equal(["peer", "regular"], HoldStarter.StartPods(state).Select(pod => pod.Pod.Name).Order());
         Assert.Equal("n", regular.NodeName);
     }
 
