@@ -1,4 +1,5 @@
 using System.Net;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Platform;
 
@@ -66,6 +67,9 @@ internal sealed class ResponseGuard(TimeSpan? timeout = null)
     {
         var isAdministration = path.Contains("/controlplane/v1/", StringComparison.Ordinal);
         if (method != HttpMethod.Get) return isAdministration ? AdministrationTimeout : WriteTimeout;
+
+        // The server waits 30 s for an agent.
+        if (path.EndsWith(TaskResult.Path, StringComparison.Ordinal)) return WriteTimeout;
         var isSnapshot = isAdministration && path.EndsWith("/snapshot", StringComparison.Ordinal);
         var listsBackups = path.EndsWith(BackupHistoryList.Path, StringComparison.Ordinal);
         return isSnapshot || listsBackups ? AdministrationTimeout : ReadTimeout;

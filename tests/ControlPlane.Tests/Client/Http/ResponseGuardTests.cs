@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Client.Http;
 using Microsoft.Extensions.Time.Testing;
@@ -12,6 +13,7 @@ public sealed class ResponseGuardTests
     [InlineData("GET", "/controlplane/v1/members", 30)]
     [InlineData("POST", "/controlplane/v1/members", 300)]
     [InlineData("GET", "/controlplane/v1/snapshot", 300)]
+    [InlineData("GET", TaskResult.Path, 70)]
     [InlineData("GET", BackupHistoryList.Path + "?namespace=team", 300)]
     public async Task The_wait_for_a_silent_server_depends_on_the_request(string method, string path, int seconds)
     {
