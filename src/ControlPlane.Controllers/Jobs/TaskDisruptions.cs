@@ -12,12 +12,13 @@ internal static class TaskDisruptions
     /// <summary>Returns the pods as the Job counts them. The changes are never stored.</summary>
     public static List<Pod> Apply(Job job, List<Pod> pods)
     {
+        var settled = WithCountedFailures(job, pods);
         if (JobMarkers.NameOf(job.Metadata) is null)
         {
-            return pods.ConvertAll(pod => IsReplacedUncounted(job.Spec, pod) ? WithoutFalseSuccess(pod) : pod);
+            return settled.ConvertAll(pod => IsReplacedEarly(job.Spec, pod) ? WithoutFalseSuccess(pod) : pod);
         }
 
-        var corrected = pods.ConvertAll(
+        var corrected = settled.ConvertAll(
             pod => JobMarkers.WasLost(pod) ? WithDisruption(pod, "HostRebooted") : WithoutFalseSuccess(pod));
         if (job.Spec.Template.Spec.SchedulingGroup is null) return corrected;
         var disruptedAt = pods.Select(pod => pod.Status.Conditions.Find(Disruption))
@@ -39,16 +40,23 @@ internal static class TaskDisruptions
 
     public static bool HasLostPeer(Pod pod) => pod.Status.Conditions.Find(Disruption)?.Reason == PeerDisrupted;
 
-    // The Job replaces such a pod while it terminates. Any other is counted as failed then, which settles its outcome.
-    private static bool IsReplacedUncounted(JobSpec spec, Pod pod) =>
-        spec.PodReplacementPolicy != "Failed" && pod.Metadata.IsBeingDeleted
-        && PodFailureRules.Evaluate(spec, pod).Action == "Ignore";
+    // A pod counts as failed while it terminates. It can then exit with 0 while it still carries its index's count.
+    private static List<Pod> WithCountedFailures(Job job, List<Pod> pods)
+    {
+        var failed = new HashSet<string>(job.Status.UncountedTerminatedPods?.Failed ?? []);
+        return pods.ConvertAll(
+            pod => pod.Status.Phase == PodPhase.Succeeded && failed.Contains(pod.Metadata.Uid) ? AsFailed(pod) : pod);
+    }
+
+    // Its outcome must not depend on whether the controller sees it before its exit.
+    private static bool IsReplacedEarly(JobSpec spec, Pod pod) =>
+        spec.PodReplacementPolicy != "Failed" && pod.Metadata.IsBeingDeleted;
 
     // A task that saves a checkpoint on SIGTERM usually exits with 0.
     private static Pod WithoutFalseSuccess(Pod pod) =>
-        pod.Status.Phase == PodPhase.Succeeded && pod.Status.Conditions.IsTrue(Disruption)
-            ? pod with { Status = pod.Status with { Phase = PodPhase.Failed } }
-            : pod;
+        pod.Status.Phase == PodPhase.Succeeded && pod.Status.Conditions.IsTrue(Disruption) ? AsFailed(pod) : pod;
+
+    private static Pod AsFailed(Pod pod) => pod with { Status = pod.Status with { Phase = PodPhase.Failed } };
 
     private static Pod WithDisruption(Pod pod, string reason)
     {

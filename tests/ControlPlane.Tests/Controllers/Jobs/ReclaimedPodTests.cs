@@ -30,20 +30,37 @@ public sealed class ReclaimedPodTests
     }
 
     [Theory]
-    [InlineData("", true, 0)]
-    [InlineData("'completionMode':'Indexed','completions':1", true, 0)]
-    [InlineData("", false, 1)]
-    [InlineData("'backoffLimit':0", true, 1)]
-    [InlineData("'podReplacementPolicy':'Failed'", true, 1)]
-    public void A_reclaimed_pod_that_exits_with_0_is_no_success_if_the_Job_replaces_it(
-        string spec, bool isReclaimed, int succeededCount)
+    [InlineData("", true, 0, 0)]
+    [InlineData("'completionMode':'Indexed','completions':1", true, 0, 0)]
+    [InlineData("", false, 0, 1)]
+    [InlineData("'backoffLimit':0", true, 0, 1)]
+    [InlineData("'podReplacementPolicy':'Failed'", true, 1, 0)]
+    public void A_disrupted_pod_that_exits_with_0_is_no_success_unless_the_Job_waits_for_its_exit(
+        string spec, bool isReclaimed, int succeededCount, int failedCount)
     {
         var job = Read<Job>($"{{'metadata':{{'name':'j'}},'spec':{{{spec}}}}}");
         var pods = TaskDisruptions.Apply(job, [Stopped(PodPhase.Succeeded, isReclaimed)]);
         var counts = JobPodCounts.Of(job, pods, countsTerminating: job.Spec.PodReplacementPolicy is null);
         Assert.Equal(succeededCount, counts.Succeeded);
-        Assert.Equal(0, counts.Failed);
+        Assert.Equal(failedCount, counts.Failed);
         Assert.Single(counts.Releasable(isFinishing: false));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_pod_that_was_counted_as_failed_does_not_complete_its_index(bool isDisrupted)
+    {
+        var job = Read<Job>("{'metadata':{'name':'j'},'status':{'uncountedTerminatedPods':{'failed':['u']}},"
+            + "'spec':{'completionMode':'Indexed','completions':1,'backoffLimitPerIndex':2}}");
+        var pod = Stopped(PodPhase.Succeeded, isReclaimed: false);
+        if (!isDisrupted) pod = pod with { Status = pod.Status with { Conditions = [] } };
+
+        var counts = JobPodCounts.Of(job, TaskDisruptions.Apply(job, [pod]), countsTerminating: true);
+
+        Assert.Equal((0, 1), (counts.Succeeded, counts.Failed));
+        Assert.Equal("u", counts.LastFailedOfIndex[0].Metadata.Uid);
+        Assert.Empty(counts.Releasable(isFinishing: false));
     }
 
     private static Pod Stopped(string phase, bool isReclaimed)
