@@ -50,7 +50,11 @@ public sealed class ReleaseDataTests
         foreach (var kind in objects.Where(item => item.Namespace == "release").GroupBy(item => item.Resource))
         {
             var now = await client.ListAsync(kind.Key, new ListQuery("release"), Token);
-            Assert.Equal(kind.Select(item => item.Name).Order(), now.Items.Select(item => item.Name).Order());
+            var recorded = kind.Select(item => item.Name).Order().ToList();
+            var names = now.Items.Select(item => item.Name).Order();
+            // Scheduled backups are overdue in old data, so new ones appear within seconds.
+            var isScheduled = kind.Key.Kind.Kind == "VolumeBackup";
+            Assert.Equal(recorded, isScheduled ? names.Where(recorded.Contains) : names);
         }
 
         await using var agent = BinaryProcess.Start(
