@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Jobs;
@@ -30,6 +31,7 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
     private readonly JobStore _store = new(cluster.Client, cluster.Namespace);
     private readonly HashSet<string> _reported = [];
     private readonly HashSet<string> _attached = [];
+    private readonly ConcurrentQueue<Pod> _deletedPods = new();
     private bool _hasShownOutput;
 
     /// <summary>The tasks whose output is printed, or null for all.</summary>
@@ -99,6 +101,7 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         };
         var jobs = informers.Watch(Job.Resource, labeled);
         var pods = informers.Watch(Pod.Resource, labeled);
+        using var deletions = pods.OnChange(change => KeepIfDeleted(change, first));
         var events = informers.Watch(Event.Resource, _store.FailedCreates);
         var notes = informers.Watch(Event.Resource, _store.TaskEvents);
         await informers.WhenSynced(stop);
@@ -135,6 +138,14 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         }
     }
 
+    // A pod can be disrupted and deleted between two looks at the cache.
+    private void KeepIfDeleted(CacheChange change, Job attempt)
+    {
+        if (!change.IsDeleted) return;
+        var pod = change.Latest.As<Pod>();
+        if (pod.Metadata.ControllerRef?.Uid == attempt.Metadata.Uid) _deletedPods.Enqueue(pod);
+    }
+
     private async Task AttachAsync(Pod pod, CancellationToken stop)
     {
         if (!_attached.Add(pod.Metadata.Uid)) return;
@@ -168,14 +179,8 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
 
     private void ReportProgress(SubmittedJob job, List<Event> events)
     {
-        foreach (var pod in job.Pods)
-        {
-            if (TaskMessages.DisruptionOf(pod) is not { } cause) continue;
-            if (TaskNotes.IsRejected(pod)) Report($"node {pod.Spec.NodeName} cannot start a task: {cause}");
-            else if (pod.Status.Reason == JobMarkers.RedirectedReason) Report(cause);
-            else Report($"task {JobMarkers.IndexOf(pod)} was interrupted: {cause}", pod.Metadata.Uid);
-        }
-
+        while (_deletedPods.TryDequeue(out var deleted)) ReportDisruption(deleted);
+        foreach (var pod in job.Pods) ReportDisruption(pod);
         ReportFailures(job);
 
         // Some tasks of a sweep always wait, with ever new counts in their messages.
@@ -183,6 +188,14 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         var reason = TaskNotes.WaitOf(job) ?? TaskMessages.WaitOf(job, events, TimeProvider.System.GetUtcNow());
         if (reason is null) return;
         Report($"waiting: {reason}", string.Concat(reason.Where(char.IsLetter)));
+    }
+
+    private void ReportDisruption(Pod pod)
+    {
+        if (TaskMessages.DisruptionOf(pod) is not { } cause) return;
+        if (TaskNotes.IsRejected(pod)) Report($"node {pod.Spec.NodeName} cannot start a task: {cause}");
+        else if (pod.Status.Reason == JobMarkers.RedirectedReason) Report(cause);
+        else Report($"task {JobMarkers.IndexOf(pod)} was interrupted: {cause}", pod.Metadata.Uid);
     }
 
     private int PrintOutcome(SubmittedJob job)
