@@ -1,9 +1,12 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Preemption;
@@ -17,6 +20,20 @@ namespace ControlPlane.Controllers.Scheduling;
 internal sealed class EvictionWriter(ControllerContext context, UnschedulableReporter reports)
 {
     private const string PreemptionReason = "PreemptionByScheduler";
+    private const int ConditionalDeletionsMax = 3;
+
+    private enum Deletion
+    {
+        Accepted,
+
+        /// <summary>The pod is gone or has finished, which the watch will report.</summary>
+        Needless,
+
+        /// <summary>The pod was replaced, or no longer has the given version.</summary>
+        Conflict,
+
+        Rejected,
+    }
 
     /// <summary>Cuts grace periods, deletes victims and writes nominations.</summary>
     public async Task PreemptAsync(ClusterState state, Decisions decisions, CancellationToken cancellationToken)
@@ -53,16 +70,17 @@ internal sealed class EvictionWriter(ControllerContext context, UnschedulableRep
         foreach (var pod in pods)
         {
             var message = $"{pod.Gang!.DisruptedWith ?? pod.Gang} has lost a member, and its disruptionMode is all";
-            if (!await MarkAsync(pod, conditions, message, cancellationToken)) continue;
-            if (await DeleteAsync(pod, null, cancellationToken)) Record(pod, message, "GangStopped");
-            else state.GangFailures.ToStop.Add(pod);
+            if (await MarkAsync(pod, conditions, message, cancellationToken) is null) continue;
+            var deletion = await DeleteAsync(pod, graceSeconds: null, version: null, cancellationToken);
+            if (deletion == Deletion.Rejected) state.GangFailures.ToStop.Add(pod);
+            else Record(pod, message, "GangStopped");
         }
     }
 
     /// <summary>Sets the conditions that say why a pod is about to be deleted.</summary>
-    /// <returns>False if the pod is gone, which the watch will report.</returns>
-    private async Task<bool> MarkAsync(ScheduledPod pod, List<(string Type, string Reason)> conditions, string message,
-        CancellationToken cancellationToken)
+    /// <returns>The latest known state of the pod, or null if it is gone, which the watch will report.</returns>
+    private async Task<ResourceObject?> MarkAsync(ScheduledPod pod, List<(string Type, string Reason)> conditions,
+        string message, CancellationToken cancellationToken)
     {
         var items = conditions.Select(condition => new JsonObject
         {
@@ -75,26 +93,25 @@ internal sealed class EvictionWriter(ControllerContext context, UnschedulableRep
         var patch = new JsonObject { ["status"] = new JsonObject { ["conditions"] = new JsonArray([.. items]) } };
         try
         {
-            await context.Client.PatchAsync(pod.Pod.Key, "status", PatchKind.StrategicMerge,
+            return await context.Client.PatchAsync(pod.Pod.Key, "status", PatchKind.StrategicMerge,
                 PlanExecutor.Encode(patch), new(FieldManager: ClusterState.SchedulerName), cancellationToken);
         }
         catch (ApiException rejection)
         {
-            if (rejection.IsNotFound) return false;
+            if (rejection.IsNotFound) return null;
 
             // It is deleted anyway, or a pod that is too large for the condition could never be preempted.
             context.Logger.Rejected(
                 ClusterState.SchedulerName, $"the condition of {pod.Pod.Key}", rejection.Status.Message);
+            return pod.Pod;
         }
-
-        return true;
     }
 
     private async Task CapGracePeriodsAsync(Decisions decisions, CancellationToken cancellationToken)
     {
         foreach (var (pod, seconds, cause) in decisions.Overdue)
         {
-            if (!await DeleteAsync(pod, seconds, cancellationToken)) continue;
+            if (await DeleteAsync(pod, seconds, version: null, cancellationToken) == Deletion.Rejected) continue;
             pod.CutGraceSeconds = seconds;
             var reason = seconds == GraceCap.Seconds ? "Preempted" : "Killing";
             Record(pod, $"Grace period cut to {seconds} s: {cause}", reason);
@@ -114,13 +131,21 @@ internal sealed class EvictionWriter(ControllerContext context, UnschedulableRep
             conditions.Add((Reclaiming.ReclaimedCondition, PreemptionReason));
         }
 
-        if (state.Features.KeepsGangsWhole && victim.Gang?.DisruptedWith is not null)
+        var stopsGang = state.Features.KeepsGangsWhole && victim.Gang?.DisruptedWith is not null;
+        if (stopsGang)
         {
             conditions.Add((GangStop.Condition, victim.IsCompanion ? GangStop.MemberLost : PreemptionReason));
         }
 
-        if (!await MarkAsync(victim, conditions, message, cancellationToken)) return true;
-        if (!await DeleteAsync(victim, GraceCap.For(victim, claimant), cancellationToken))
+        if (await MarkAsync(victim, conditions, message, cancellationToken) is not { } marked) return true;
+
+        // A whole gang runs again, including a member that has just finished.
+        var graceSeconds = GraceCap.For(victim, claimant);
+        var deletion = stopsGang
+            ? await DeleteAsync(victim, graceSeconds, version: null, cancellationToken)
+            : await DeleteUnlessFinishedAsync(victim, marked, graceSeconds, cancellationToken);
+        if (deletion == Deletion.Needless) return true;
+        if (deletion == Deletion.Rejected)
         {
             state.SetVictim(victim, false);
             return false;
@@ -147,32 +172,59 @@ internal sealed class EvictionWriter(ControllerContext context, UnschedulableRep
         };
     }
 
+    // A Job takes the success of a deleted victim for its response to SIGTERM, and would run the work again.
+    private async Task<Deletion> DeleteUnlessFinishedAsync(
+        ScheduledPod pod, ResourceObject? latest, long? graceSeconds, CancellationToken cancellationToken)
+    {
+        for (var attempt = 0; attempt < ConditionalDeletionsMax; attempt++)
+        {
+            if (latest is null || latest.Uid != pod.Pod.Uid || latest.As<Pod>().IsFinished) return Deletion.Needless;
+            var deletion = await DeleteAsync(pod, graceSeconds, latest.ResourceVersion, cancellationToken);
+            if (deletion != Deletion.Conflict) return deletion;
+            try
+            {
+                latest = await context.Client.FindAsync(pod.Pod.Key, cancellationToken);
+            }
+            catch (ApiException rejection)
+            {
+                return LogRejection(pod, rejection);
+            }
+        }
+
+        // Otherwise, a pod that keeps changing could never be preempted.
+        return await DeleteAsync(pod, graceSeconds, version: null, cancellationToken);
+    }
+
     /// <param name="graceSeconds">Null for the pod's own grace period.</param>
-    /// <returns>False if the server rejected the deletion.</returns>
-    private async Task<bool> DeleteAsync(ScheduledPod pod, long? graceSeconds, CancellationToken cancellationToken)
+    /// <param name="version">The resource version that the pod must have, or null for any.</param>
+    private async Task<Deletion> DeleteAsync(
+        ScheduledPod pod, long? graceSeconds, long? version, CancellationToken cancellationToken)
     {
         try
         {
-            await context.Client.DeleteAsync(
-                pod.Pod.Key, new(GracePeriodSeconds: graceSeconds, Uid: pod.Pod.Uid), cancellationToken);
+            var query = new DeleteQuery(GracePeriodSeconds: graceSeconds, Uid: pod.Pod.Uid, ResourceVersion: version);
+            await context.Client.DeleteAsync(pod.Pod.Key, query, cancellationToken);
+            return Deletion.Accepted;
         }
-        catch (ApiException gone) when (gone.IsNotFound || gone.IsConflict)
+        catch (ApiException changed) when (changed.IsNotFound || changed.IsConflict)
         {
-            // The pod was deleted or replaced. The watch will report it.
+            return changed.IsNotFound ? Deletion.Needless : Deletion.Conflict;
         }
         catch (ApiException full) when (full.Status.Code == 413 && graceSeconds != 0)
         {
             // The pod is at the size limit, so it cannot be marked as terminating.
-            return await DeleteAsync(pod, 0, cancellationToken);
+            return await DeleteAsync(pod, 0, version, cancellationToken);
         }
         catch (ApiException rejection)
         {
-            context.Logger.Rejected(
-                ClusterState.SchedulerName, $"the deletion of {pod.Pod.Key}", rejection.Status.Message);
-            return false;
+            return LogRejection(pod, rejection);
         }
+    }
 
-        return true;
+    private Deletion LogRejection(ScheduledPod pod, ApiException rejection)
+    {
+        context.Logger.Rejected(ClusterState.SchedulerName, $"the deletion of {pod.Pod.Key}", rejection.Status.Message);
+        return Deletion.Rejected;
     }
 
     private void Record(ScheduledPod victim, string message, string reason = "Preempted") =>
