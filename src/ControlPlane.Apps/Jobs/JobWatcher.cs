@@ -120,6 +120,7 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
                 || await printer.TryPrintNewAsync(QueryOf(first), stop);
             var isWhole = !job.Pods.Any(pod => _missingNodes.Contains(pod.Spec.NodeName));
             ReportFiles(job, notes.Views<Event>());
+            while (_deletedPods.TryDequeue(out var deleted)) ReportDisruption(deleted);
             if (isFinished && isRead && (isWhole || ++finalReadCount == FinalReadsMax)) break;
             ReportProgress(job, events.Views<Event>());
             await Task.Delay(IntervalMin, TimeProvider.System, stop);
@@ -179,7 +180,6 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
 
     private void ReportProgress(SubmittedJob job, List<Event> events)
     {
-        while (_deletedPods.TryDequeue(out var deleted)) ReportDisruption(deleted);
         foreach (var pod in job.Pods) ReportDisruption(pod);
         ReportFailures(job);
 

@@ -54,7 +54,8 @@ internal static class TaskDisruptions
 
     // A task that saves a checkpoint on SIGTERM usually exits with 0.
     private static Pod WithoutFalseSuccess(Pod pod) =>
-        pod.Status.Phase == PodPhase.Succeeded && pod.Status.Conditions.IsTrue(Disruption) ? AsFailed(pod) : pod;
+        pod.Status.Phase == PodPhase.Succeeded && pod.Status.Conditions.IsTrue(Disruption)
+        && !PodPreemption.CameTooLate(pod) ? AsFailed(pod) : pod;
 
     private static Pod AsFailed(Pod pod) => pod with { Status = pod.Status with { Phase = PodPhase.Failed } };
 

@@ -19,7 +19,6 @@ namespace ControlPlane.Controllers.Scheduling;
 /// <summary>Deletes the pods that a pass has chosen, and says why in their conditions and in events.</summary>
 internal sealed class EvictionWriter(ControllerContext context, UnschedulableReporter reports)
 {
-    private const string PreemptionReason = "PreemptionByScheduler";
     private const int ConditionalDeletionsMax = 3;
 
     private enum Deletion
@@ -125,16 +124,16 @@ internal sealed class EvictionWriter(ControllerContext context, UnschedulableRep
         var purpose = victim.Queue == claimant.Queue
             ? "a higher priority pod" : $"a {claimant.Kind} of queue \"{claimant.Queue.Name}\"";
         var message = $"default-scheduler: preempting to accommodate {purpose}";
-        List<(string Type, string Reason)> conditions = [("DisruptionTarget", PreemptionReason)];
+        List<(string Type, string Reason)> conditions = [("DisruptionTarget", PodPreemption.Reason)];
         if (state.Features.MarksReclaimed && victim.Queue != claimant.Queue)
         {
-            conditions.Add((Reclaiming.ReclaimedCondition, PreemptionReason));
+            conditions.Add((Reclaiming.ReclaimedCondition, PodPreemption.Reason));
         }
 
         var stopsGang = state.Features.KeepsGangsWhole && victim.Gang?.DisruptedWith is not null;
         if (stopsGang)
         {
-            conditions.Add((GangStop.Condition, victim.IsCompanion ? GangStop.MemberLost : PreemptionReason));
+            conditions.Add((GangStop.Condition, victim.IsCompanion ? GangStop.MemberLost : PodPreemption.Reason));
         }
 
         if (await MarkAsync(victim, conditions, message, cancellationToken) is not { } marked) return true;

@@ -14,6 +14,7 @@ internal static class TaskMessages
     /// <summary>Returns why the cluster has stopped a task that will start again, or null.</summary>
     public static string? DisruptionOf(Pod pod)
     {
+        if (PodPreemption.CameTooLate(pod)) return null;
         if (pod.Status.Conditions.Find("DisruptionTarget") is { IsTrue: true } cause) return cause.Message ?? "evicted";
         return JobMarkers.WasLost(pod) ? $"node {pod.Spec.NodeName} has lost it, as in a reboot" : null;
     }

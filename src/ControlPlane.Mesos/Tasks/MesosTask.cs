@@ -114,7 +114,7 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
                 return Update(TaskState.TaskLost, Reason.AgentRemoved, disruption.Message);
             }
 
-            var reason = disruption?.Reason == "PreemptionByScheduler" ? Reason.ContainerPreempted : (Reason?)null;
+            var reason = disruption?.Reason == PodPreemption.Reason ? Reason.ContainerPreempted : (Reason?)null;
             return exit is null && grace > 0 && !Pod.IsFinished ? null
                 : Update(TaskState.TaskKilled, reason, disruption?.Message ?? "The pod was deleted");
         }

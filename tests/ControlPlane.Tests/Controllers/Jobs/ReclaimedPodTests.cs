@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Jobs;
+using ControlPlane.Health.Jobs;
 using ControlPlane.Tests.Controllers.Scheduling;
 
 namespace ControlPlane.Tests.Controllers.Jobs;
@@ -61,6 +62,27 @@ public sealed class ReclaimedPodTests
         Assert.Equal((0, 1), (counts.Succeeded, counts.Failed));
         Assert.Equal("u", counts.LastFailedOfIndex[0].Metadata.Uid);
         Assert.Empty(counts.Releasable(isFinishing: false));
+    }
+
+    [Theory]
+    [InlineData(PodPreemption.Reason, false, false, true)]
+    [InlineData(PodPreemption.Reason, true, false, false)]
+    [InlineData(PodPreemption.Reason, false, true, false)]
+    [InlineData("TerminationByKubelet", false, false, false)]
+    public void A_task_that_succeeds_before_its_preemption_keeps_its_success(
+        string reason, bool isDeleted, bool stopsGang, bool isSuccess)
+    {
+        var job = Read<Job>($"{{'metadata':{{'name':'j','labels':{{'{JobMarkers.NameLabel}':'j'}}}},"
+            + "'spec':{'template':{'spec':{}}}}");
+        var deletion = isDeleted ? ",'deletionTimestamp':'2026-01-01T00:00:00Z'" : "";
+        var gang = stopsGang ? $",{{'type':'{GangStop.Condition}','status':'True'}}" : "";
+        var pod = Read<Pod>($"{{'metadata':{{'name':'p','uid':'u'{deletion}}},'status':{{'phase':'Succeeded',"
+            + $"'conditions':[{{'type':'DisruptionTarget','status':'True','reason':'{reason}'}}{gang}]}}}}");
+
+        var counted = Assert.Single(TaskDisruptions.Apply(job, [pod]));
+
+        Assert.Equal(isSuccess ? PodPhase.Succeeded : PodPhase.Failed, counted.Status.Phase);
+        Assert.Equal(isSuccess, TaskMessages.DisruptionOf(pod) is null);
     }
 
     private static Pod Stopped(string phase, bool isReclaimed)
