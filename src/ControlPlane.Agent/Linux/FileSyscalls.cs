@@ -18,6 +18,7 @@ internal static unsafe partial class FileSyscalls
     public const int ErrWouldBlock = 11;
     public const int ErrExists = 17;
     public const int ErrIsDirectory = 21;
+    public const int ErrTextBusy = 26;
     public const int ErrNoSpace = 28;
     public const int ErrNotSupported = 95;
 

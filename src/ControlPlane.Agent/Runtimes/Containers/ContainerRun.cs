@@ -143,9 +143,10 @@ internal sealed class ContainerStartException(FailedSyscall failure)
     : Exception(failure.Message + RemedyFor(failure.Call))
 {
     /// <summary>
-    /// True if the executable is missing from the image. Otherwise the host cannot run containers at present.
+    /// True if the executable is missing from the image. Otherwise the host cannot run the container at present. A file
+    /// that the agent has just written can still be open in one of its children, and so be busy.
     /// </summary>
-    public bool IsExecutableMissing => failure.Call == SystemCall.Execve;
+    public bool IsExecutableMissing => failure.Call == SystemCall.Execve && failure.Errno != FileSyscalls.ErrTextBusy;
 
     private static string RemedyFor(SystemCall call)
     {

@@ -148,7 +148,7 @@ internal sealed class SyscallScript
         var record = BinaryPrimitives.ReadInt64LittleEndian(report);
         var result = BinaryPrimitives.ReadInt64LittleEndian(report[sizeof(long)..]);
         var step = _steps[(int)((record - Address - HeaderBytes) / RecordBytes)];
-        return new(step.Call, $"{step.Purpose}: {FileSyscalls.ErrorMessage((int)result)}");
+        return new(step.Call, (int)-result, $"{step.Purpose}: {FileSyscalls.ErrorMessage((int)result)}");
     }
 
     private static void WriteInt64(byte[] list, long at, long value) =>
@@ -188,4 +188,4 @@ internal sealed class SyscallScript
 }
 
 /// <param name="Message">The step and the errno message: <c>mount proc on /proc: Operation not permitted</c>.</param>
-internal sealed record FailedSyscall(SystemCall Call, string Message);
+internal sealed record FailedSyscall(SystemCall Call, int Errno, string Message);

@@ -27,6 +27,17 @@ internal static class TaskInit
         pod.Metadata.Annotations?.GetValueOrDefault(JobMarkers.StopAll) == "true" && pod.Spec.HostPID != true
         && container.Name == pod.Spec.Containers[0].Name && !container.Command.IsEmpty;
 
+    /// <summary>Replaces the file with an empty one, which can be mounted before <see cref="Write"/>.</summary>
+    /// <exception cref="IOException">The file cannot be created.</exception>
+    public static void CreateEmpty(string file)
+    {
+        const int ownerReadAndWrite = 0b110_000_000;
+        File.Delete(file);
+
+        // Read-only, because Write could not wait for a child that has inherited this descriptor.
+        Open(file, Native.OpenReadOnly | FileSyscalls.Create, ownerReadAndWrite).Dispose();
+    }
+
     /// <summary>Creates the executable of one run, or fills an empty file in place.</summary>
     /// <param name="variables">The command's complete environment.</param>
     /// <exception cref="IOException">The file cannot be written.</exception>
@@ -47,11 +58,17 @@ internal static class TaskInit
 
         SafeFileHandle OpenLocked(int flags, int operation)
         {
-            var descriptor = FileSyscalls.Open(file, flags, readAndExecute);
-            if (descriptor < 0) throw new IOException($"open {file}: {FileSyscalls.ErrorMessage(descriptor)}");
-            _ = FileSyscalls.Lock(descriptor, operation);
-            return new(descriptor, ownsHandle: true);
+            var handle = Open(file, flags, readAndExecute);
+            _ = FileSyscalls.Lock((int)handle.DangerousGetHandle(), operation);
+            return handle;
         }
+    }
+
+    private static SafeFileHandle Open(string file, int flags, int mode)
+    {
+        var descriptor = FileSyscalls.Open(file, flags, mode);
+        if (descriptor < 0) throw new IOException($"open {file}: {FileSyscalls.ErrorMessage(descriptor)}");
+        return new(descriptor, ownsHandle: true);
     }
 
     private static byte[] BuildScript(

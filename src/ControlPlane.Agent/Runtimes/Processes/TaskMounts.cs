@@ -67,8 +67,7 @@ internal sealed class TaskMounts(
 
         // The file has the values of Secrets, so it is deleted at the pod's end, which the run's other files outlast.
         InitFile = Path.Combine(Directory.CreateDirectory(directory.TaskData).FullName, "init");
-        File.Delete(InitFile);
-        File.WriteAllBytes(InitFile, []);
+        TaskInit.CreateEmpty(InitFile);
         return [new(InitFile, TaskInit.Path, IsReadOnly: true)];
     }
 

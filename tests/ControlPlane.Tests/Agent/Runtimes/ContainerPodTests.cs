@@ -102,6 +102,29 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
+    public async Task A_program_that_is_open_for_writing_starts_once_it_is_closed()
+    {
+        await using var agent = await StartAsync();
+        await using (var program = File.Create($"{agent.Shared}/run"))
+        {
+            program.Write(File.ReadAllBytes(TestImage.FindBinary("sh")!));
+            File.SetUnixFileMode(program.SafeFileHandle, (UnixFileMode)0b111_101_101);
+            agent.Api.AddPod("busy", ImagePod("echo ran", main =>
+            {
+                main["command"] = new JsonArray("/lent/run", "-c");
+                main["volumeMounts"] = new JsonArray(Given.Parse("{'name':'v','mountPath':'/lent'}"));
+            }, spec => spec["volumes"] =
+                new JsonArray(Given.Parse($"{{'name':'v','hostPath':{{'path':'{agent.Shared}'}}}}"))));
+            var busy = await agent.UntilAsync("busy", status => $"{State(status)}".Contains("Text file busy"), "busy");
+            Assert.Equal("CreateContainerError", (string?)State(busy)["waiting"]?["reason"]);
+        }
+
+        await agent.UntilAsync("busy", "Succeeded");
+        Assert.Equal("ran\n", agent.Log("busy"));
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_container_has_the_requested_privileges_and_no_symlink_escapes_a_volume()
     {
         const string Rights = "grep -E '^(CapEff|NoNewPrivs|Seccomp):' /proc/self/status; id -G; touch /new";
