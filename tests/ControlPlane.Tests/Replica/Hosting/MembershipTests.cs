@@ -267,7 +267,8 @@ public sealed class MembershipTests
             group[index].AllowedLevel = () => newer;
             await group.LeaderAsync();
             if (index == 2) break;
-            await group.UntilAsync("the floor on the member that came back", () => group[index].VersionFloor > 0);
+            // It reports earlier floors until it has applied its log.
+            await group.UntilAsync("the floor on the member that came back", () => group[index].VersionFloor >= older);
             Assert.Equal(older, group[index].VersionFloor);
         }
 
