@@ -115,9 +115,27 @@ public sealed class UntypedClientDifferentialTests(SharedServers shared)
 
     private async Task<StreamReader> WatchAsync(bool isReal, string path, string name)
     {
-        var response = await _servers.SendRawAsync(
-            isReal, HttpMethod.Get, $"{path}?watch=true&fieldSelector=metadata.name={name}", "application/json");
+        var watch = $"{path}?watch=true&fieldSelector=metadata.name={name}";
+        if (isReal)
+        {
+            // Without a version, kube-apiserver waits for its cache to reach etcd's latest revision. With etcd 3.4,
+            // that fails if another kind wrote last, as the server's own lease does. Version 0 starts at the cache.
+            await WaitUntilCachedAsync($"{path}/{name}");
+            watch += "&resourceVersion=0";
+        }
+
+        var response = await _servers.SendRawAsync(isReal, HttpMethod.Get, watch, "application/json");
         return new StreamReader(await response.Content.ReadAsStreamAsync());
+    }
+
+    // kube-apiserver responds to a read with a version once its cache has that version.
+    private async Task WaitUntilCachedAsync(string path)
+    {
+        var (stored, _) = await _servers.SendAsync(HttpMethod.Get, path, null);
+        var version = stored.Body.Text("metadata", "resourceVersion");
+        using var cached = await _servers.SendRawAsync(
+            isReal: true, HttpMethod.Get, $"{path}?resourceVersion={version}", "application/json");
+        cached.EnsureSuccessStatusCode();
     }
 
     private static async Task<JsonObject> NextAsync(StreamReader watch)
