@@ -65,18 +65,20 @@ public sealed class ReclaimedPodTests
     }
 
     [Theory]
-    [InlineData(PodPreemption.Reason, false, false, true)]
-    [InlineData(PodPreemption.Reason, true, false, false)]
-    [InlineData(PodPreemption.Reason, false, true, false)]
-    [InlineData("TerminationByKubelet", false, false, false)]
+    [InlineData(PodPreemption.Reason, "", false, false, true)]
+    [InlineData(PodPreemption.Reason, "", true, false, false)]
+    [InlineData(PodPreemption.Reason, "", false, true, false)]
+    [InlineData(PodPreemption.Reason, "Terminated", false, false, false)]
+    [InlineData("TerminationByKubelet", "", false, false, false)]
     public void A_task_that_succeeds_before_its_preemption_keeps_its_success(
-        string reason, bool isDeleted, bool stopsGang, bool isSuccess)
+        string reason, string podReason, bool isDeleted, bool stopsGang, bool isSuccess)
     {
         var job = Read<Job>($"{{'metadata':{{'name':'j','labels':{{'{JobMarkers.NameLabel}':'j'}}}},"
             + "'spec':{'template':{'spec':{}}}}");
         var deletion = isDeleted ? ",'deletionTimestamp':'2026-01-01T00:00:00Z'" : "";
         var gang = stopsGang ? $",{{'type':'{GangStop.Condition}','status':'True'}}" : "";
         var pod = Read<Pod>($"{{'metadata':{{'name':'p','uid':'u'{deletion}}},'status':{{'phase':'Succeeded',"
+            + $"'reason':'{podReason}',"
             + $"'conditions':[{{'type':'DisruptionTarget','status':'True','reason':'{reason}'}}{gang}]}}}}");
 
         var counted = Assert.Single(TaskDisruptions.Apply(job, [pod]));
