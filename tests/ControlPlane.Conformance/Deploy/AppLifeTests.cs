@@ -71,7 +71,8 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Equal(reachable, await ReachableAsync());
         Assert.Contains("Released v4\nChanged variable COLOR", await RunAsync("app rollback -a shop"));
         Assert.Equal("hello 2 red", await FetchAsync("shop.test", ca));
-        Assert.Equal("red\n", await RunAsync("app run -a shop -- node -p process.exitCode=7,process.env.COLOR", 7));
+        var oneOff = await FinishAsync("app run -a shop -- node -p process.exitCode=7,process.env.COLOR", 7);
+        Assert.Equal("red\n", oneOff.Output);
 
         await RunAsync("app config set -a shop -n production COLOR=gold");
         Assert.Contains("another namespace", await RunAsync("app promote -a shop --to production --host shop.test", 1));
@@ -209,7 +210,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         client.KillHard();
         Assert.NotEqual(before, await SpecsAsync());
         await RunAsync("app run -a shop -- mkdir /data/kept");
-        Assert.Equal("kept\n", await RunAsync("app run -a shop -- busybox ls /data"));
+        Assert.Equal("kept\n", (await FinishAsync("app run -a shop -- busybox ls /data")).Output);
         await Eventually.BecomesAsync(SpecsAsync, now => now == before);
         Assert.Contains("Released v6", await RunAsync("app config unset -a shop A"));
 
@@ -269,10 +270,17 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
 
     private async Task<string> RunAsync(string command, int exitCode = 0, string kubeconfig = "staging.kubeconfig")
     {
+        var result = await FinishAsync(command, exitCode, kubeconfig);
+        return result.Output + result.Error;
+    }
+
+    // For exact comparisons: a slow step adds a line of progress to stderr.
+    private async Task<Finished> FinishAsync(string command, int exitCode = 0, string kubeconfig = "staging.kubeconfig")
+    {
         var result = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _pool.Scratch.DirectoryPath,
             new Dictionary<string, string> { ["KUBECONFIG"] = kubeconfig }, command.Split(' '));
         output.WriteLine($"{command}: {result}");
         Assert.Equal(exitCode, result.ExitCode);
-        return result.Output + result.Error;
+        return result;
     }
 }
