@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Harness;
 
@@ -48,8 +49,9 @@ public sealed class Scratch : IDisposable
         {
             // The file lock is released when the process exits.
             held = new FileStream(file, FileMode.OpenOrCreate, FileAccess.Write, FileShare.None);
-            using var listener = new TcpListener(IPAddress.Loopback, port);
-            listener.Start();
+
+            // Only bound. If it listened, a copy in a starting child process could keep the port from its server.
+            PortGuard.Bind(new(IPAddress.Loopback, port), SocketType.Stream).Dispose();
             HeldPorts.Add(held);
             return true;
         }

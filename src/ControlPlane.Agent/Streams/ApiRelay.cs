@@ -84,7 +84,7 @@ internal sealed class ApiRelay : IAgentComponent, IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _limiter.DisposeAsync();
-        _listener?.Dispose();
+        if (_listener is not null) ListeningSocket.Close(_listener);
     }
 
     private Socket Listen()

@@ -43,6 +43,7 @@ internal sealed class PeerListener : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _tasks.CancelAsync();
+        ListeningSocket.Close(_listener.Server);
         _listener.Stop();
         await _tasks.DisposeAsync();
     }

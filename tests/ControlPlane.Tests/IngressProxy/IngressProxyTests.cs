@@ -13,6 +13,7 @@ using ControlPlane.IngressProxy;
 using ControlPlane.IngressProxy.Certificates;
 using ControlPlane.IngressProxy.Listeners;
 using ControlPlane.IngressProxy.Routing;
+using ControlPlane.Platform;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -314,9 +315,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
         await using var listener = new IngressListener(_forwarder.HandleAsync, null, time);
         await listener.ListenAsync(address, Token);
 
-        // A process that another test is just starting holds a copy of the socket, which would keep listening.
-        owner.Server.Shutdown(SocketShutdown.Both);
-        owner.Stop();
+        ListeningSocket.Close(owner.Server);
         await listener.ListenAsync(address, Token);
         Assert.StartsWith($"port {address} is in use", listener.Error);
         time.Advance(TimeSpan.FromSeconds(30));

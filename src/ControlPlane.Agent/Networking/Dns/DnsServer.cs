@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking.Dns;
@@ -46,7 +47,7 @@ internal sealed class DnsServer : IAsyncDisposable
     {
         await _limiter.DisposeAsync();
         _datagrams.Dispose();
-        _connections.Dispose();
+        ListeningSocket.Close(_connections);
     }
 
     private static Socket Bind(SocketType type, ProtocolType protocol, int port)

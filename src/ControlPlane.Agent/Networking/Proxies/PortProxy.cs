@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking.Proxies;
@@ -59,7 +60,8 @@ internal sealed class PortProxy : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         var closing = _limiter.DisposeAsync();
-        _listener.Dispose();
+        if (_listener.SocketType == SocketType.Stream) ListeningSocket.Close(_listener);
+        else _listener.Dispose();
         await closing;
     }
 

@@ -89,7 +89,7 @@ internal sealed class HealthCheckPorts(IPAddress address, string node, TimeProvi
         public async ValueTask DisposeAsync()
         {
             await _limiter.DisposeAsync();
-            _socket.Dispose();
+            ListeningSocket.Close(_socket);
         }
 
         private async Task AcceptAsync()

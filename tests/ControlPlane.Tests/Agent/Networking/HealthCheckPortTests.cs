@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Harness;
+using ControlPlane.Platform;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using static ControlPlane.Tests.ApiServer.Writes.TestPipeline;
@@ -73,7 +74,7 @@ public sealed class HealthCheckPortTests : IDisposable
         await using var ports = new HealthCheckPorts(IPAddress.Loopback, "here", Clock, NullLogger.Instance);
         Service[] services = [new() { Spec = new() { HealthCheckNodePort = Port } }];
         Assert.Equal("PortUnavailable", Assert.Single(await ports.SetAsync(services, [])).Reason);
-        occupant.Stop();
+        ListeningSocket.Close(occupant.Server);
         Assert.Empty(await ports.SetAsync(services, []));
         Assert.Equal("503 0", await CheckAsync());
     }
