@@ -100,5 +100,10 @@ public sealed class HealthCheckPortTests : IDisposable
         {
             return $"{error.HttpRequestError}";
         }
+        catch (SocketException error) when (error.SocketErrorCode == SocketError.NotConnected)
+        {
+            // HttpClient does not wrap this error of a connection that the closing port has reset.
+            return $"{error.SocketErrorCode}";
+        }
     }
 }
