@@ -47,7 +47,7 @@ public sealed class JobGuideTests(ITestOutputHelper output) : IAsyncDisposable
             time.sleep(0.2)
         """;
 
-    private readonly ResearchCluster _cluster = new(output);
+    private readonly ResearchCluster _cluster = new(output) { Pool = new() };
     private readonly Queue<string> _blocks = new(ResearchCluster.GuideBlocks("sh"));
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();

@@ -44,7 +44,7 @@ public sealed class JobResumeTests(ITestOutputHelper output) : IAsyncDisposable
     private const string Run = "controlplane job run --from pytorch --cpus 10m";
     private const string Secrets = "/api/v1/namespaces/research/secrets";
 
-    private readonly ResearchCluster _cluster = new(output) { HasOnlyContainerd2 = true };
+    private readonly ResearchCluster _cluster = new(output) { Pool = new(), HasOnlyContainerd2 = true };
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
