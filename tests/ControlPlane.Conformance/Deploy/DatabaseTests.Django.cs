@@ -23,7 +23,7 @@ public sealed partial class DatabaseTests
         await ca.ConfigureAsync(admin);
         WriteDjangoApp(postgres, redis);
         Task<string> PushAsync(int exitCode = 0) =>
-            RunAsync($"export CONTROLPLANE_REGISTRIES=docker.io=http://{_pool.RegistryAddress}; {Push}", exitCode);
+            RunAsync($"export CONTROLPLANE_REGISTRIES={Mirrors}; {Push}", exitCode);
 
         await RunAsync("git init -q");
         Assert.Matches("(?s)postgres: backed up.*Applying sessions.0001_initial", await PushAsync());

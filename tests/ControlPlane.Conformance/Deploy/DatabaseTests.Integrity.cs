@@ -134,7 +134,7 @@ public sealed partial class DatabaseTests
         await StartReplicasAsync(machineCount: 1);
         await SetUpBackupsAsync();
         WriteApp(One);
-        await RunAsync($"{old} deploy --registries docker.io=http://{_pool.RegistryAddress} "
+        await RunAsync($"{old} deploy --registries {Mirrors} "
             + "--kubeconfig ../owner.kubeconfig");
         await SqlAsync(NamesIn("\"default\""));
         await RunAsync($"{old} app db backup postgres");

@@ -11,6 +11,8 @@ public sealed partial class DatabaseTests
     private const string Members = "kubectl get pods -l controlplane.dev/database-member --no-headers";
     private const string Numbers = "select string_agg(n::text, $$,$$ order by n) from t";
     private const string Psql = "/usr/lib/postgresql/17/bin/psql -U controlplane -qAt";
+    private const string VolumeOfB = "kubectl get pod shop-postgres-b-0 -o jsonpath={..claimName} | "
+        + "xargs kubectl get pvc -o jsonpath={.spec.volumeName}";
 
     [SlowFact]
     [Trait("Suite", "Long")]
@@ -241,8 +243,7 @@ public sealed partial class DatabaseTests
     private Task<string> DeployAsOwnerAsync(string databases, int exitCode = 0)
     {
         WriteApp(databases);
-        return RunAsync($"controlplane deploy --registries docker.io=http://{_pool.RegistryAddress} "
-            + "--kubeconfig ../owner.kubeconfig", exitCode);
+        return RunAsync($"controlplane deploy --registries {Mirrors} --kubeconfig ../owner.kubeconfig", exitCode);
     }
 
     private Task<string> AllMembersAsync() => PrintsAsync($"sleep 1; {Members} | grep -c '1/1 *Running'", "^3");

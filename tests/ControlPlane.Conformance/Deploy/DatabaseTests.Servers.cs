@@ -1,5 +1,4 @@
 using ControlPlane.Harness;
-using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Conformance.Deploy;
 
@@ -94,12 +93,10 @@ public sealed partial class DatabaseTests
 
         // The first change scales it to 0, for too short a time to poll for.
         const string Generation = "kubectl get sts shop-postgres-b -o jsonpath={.metadata.generation}";
-        const string Volume = "kubectl get pod shop-postgres-b-0 -o jsonpath={..claimName} | "
-            + "xargs kubectl get pvc -o jsonpath={.spec.volumeName}";
         var generation = await RunAsync(Generation);
-        var volume = await RunAsync(Volume);
+        var volume = await RunAsync(VolumeOfB);
         await InterruptAsync("controlplane app db rebuild postgres b", "KILL", $"[ $({Generation}) != {generation} ]");
-        Assert.NotEqual(volume, await RunAsync(Volume));
+        Assert.NotEqual(volume, await RunAsync(VolumeOfB));
 
         // A client of 0.4 would replace the volume of a standby.
         await RunAsync($"kubectl delete {DatabasePod}");
@@ -134,14 +131,10 @@ public sealed partial class DatabaseTests
         await SqlAsync("create table t as select 1 n, $$Ann$$::citext who; select count(*) from pg_stat_statements");
         await RunAsync($"{Admin} -d app_cache -c 'create table c as select 7' -c 'alter system set work_mem = 7168'");
 
-        var mirrors = $"docker.io=http://{_pool.RegistryAddress}";
-        Assert.DoesNotContain("newer image", await RunAsync($"controlplane deploy --registries {mirrors}"));
-        var fix = TestImage.Layer(TestImage.Text("fix", "fixed"));
-        var layers = DatabaseImages.BuildPostgres().Image.Layers;
-        _pool.Registry.Add($"library/postgres:{postgres}", TestImage.Of([], [.. layers, fix]));
-        Assert.Contains("app db update postgres", await RunAsync($"controlplane deploy --registries {mirrors}"));
-        await RunAsync($"CONTROLPLANE_REGISTRIES={mirrors} controlplane app db update postgres");
-        Assert.Equal("fixed", await RunAsync("kubectl exec shop-postgres-0 -- cat /fix"));
+        Assert.DoesNotContain("newer image", await RunAsync($"controlplane deploy --registries {Mirrors}"));
+        PublishMinorRelease(postgres);
+        Assert.Contains("app db update postgres", await RunAsync($"controlplane deploy --registries {Mirrors}"));
+        await UpdateToMinorReleaseAsync();
 
         // The upgrade must not run the app's code as a superuser.
         await SqlAsync("""

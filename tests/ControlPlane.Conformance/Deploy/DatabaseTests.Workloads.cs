@@ -167,7 +167,7 @@ public sealed partial class DatabaseTests
             $"sleep 2; kubectl get {Orders} -o jsonpath={{.status.message}}", "run:|failed");
         Assert.Contains("run: controlplane app db image", message);
         var built = await RunAsync(
-            $"CONTROLPLANE_REGISTRIES=docker.io=http://{_pool.RegistryAddress} {message.Split("run: ")[1]}");
+            $"CONTROLPLANE_REGISTRIES={Mirrors} {message.Split("run: ")[1]}");
         var field = Assert.Single(Regex.Matches(built, "set (image: .*)")).Groups[1].Value;
         Write("../orders.yaml", $"{ThreeOrders}\n  {field}");
         await RunAsync("kubectl apply -f ../orders.yaml");

@@ -9,6 +9,8 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
 {
     private readonly MachinePool _pool = new() { NodeGracePeriod = "120s" };
 
+    private string Mirrors => $"docker.io=http://{_pool.RegistryAddress}";
+
     public ValueTask DisposeAsync() => _pool.DisposeAsync();
 
     [SlowFact]
