@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 folder=${1:-$(mktemp -d)}
 shift || true
 dotnet build src/ControlPlane -c Release -v q
-bin=$PWD/src/ControlPlane/bin/Release/net10.0/controlplane
+bin=$PWD/src/ControlPlane/bin/Release/net11.0/controlplane
 mkdir -p "$folder"
 "$bin" init --data "$folder/seed" --hosts 127.0.0.1 >/dev/null
 members=s1=127.0.0.1:7001,s2=127.0.0.1:7002,s3=127.0.0.1:7003

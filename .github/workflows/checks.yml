@@ -101,7 +101,7 @@ jobs:
           name: build
           path: artifacts
       - run: tar -xzf artifacts/build.tar.gz tests/ControlPlane.Tests/bin
-      - run: dotnet tests/ControlPlane.Tests/bin/Release/net10.0/ControlPlane.Tests.dll -trait System=Any
+      - run: dotnet tests/ControlPlane.Tests/bin/Release/net11.0/ControlPlane.Tests.dll -trait System=Any
 
   part:
     needs: build

@@ -1,4 +1,4 @@
-#:package Microsoft.AspNetCore.SignalR.Client@10.0.15
+#:package Microsoft.AspNetCore.SignalR.Client@11.0.1
 #:property PublishAot=false
 
 // Prints every change of a cluster's pods. When a server goes down, the watch resumes on the next one where it stopped.

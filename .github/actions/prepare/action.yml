@@ -16,7 +16,7 @@ runs:
     # For the dashboard's libraries. Debian 12's is too old for the npm clients.
     - uses: actions/setup-node@v4
       with:
-        node-version: 20
+        node-version: 26
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none

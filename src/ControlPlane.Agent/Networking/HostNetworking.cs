@@ -43,7 +43,7 @@ internal sealed class HostNetworking(
     private readonly ConcurrentDictionary<string, PodNetwork> _byPodUid = new();
     private readonly HostFirewall _firewall = new();
     private readonly NodeTunnel _tunnel = new(nodeAddress, new WireGuardLink(new NetworkCache(data).WireGuardKeyPath));
-    private readonly DnsResolver _resolver = new(DnsResolver.HostServers, time);
+    private readonly ClusterResolver _resolver = new(ClusterResolver.HostServers, time);
     private readonly Lock _starting = new();
     private readonly NetworkCache _cache = new(data);
     private volatile ClusterRanges _cluster = new NetworkCache(data).Ranges;
@@ -515,8 +515,8 @@ internal sealed class HostNetworking(
 
             return
             [
-                new(range.BaseAddress, DnatRule.Udp, DnsResolver.Port, [_dnsServer.Udp]),
-                new(range.BaseAddress, DnatRule.Tcp, DnsResolver.Port, [_dnsServer.Tcp]),
+                new(range.BaseAddress, DnatRule.Udp, ClusterResolver.Port, [_dnsServer.Udp]),
+                new(range.BaseAddress, DnatRule.Tcp, ClusterResolver.Port, [_dnsServer.Tcp]),
             ];
         }
     }

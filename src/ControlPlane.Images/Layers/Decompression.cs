@@ -1,12 +1,11 @@
 using System.IO.Compression;
-using ZstdSharp.Unsafe;
 
 namespace ControlPlane.Images.Layers;
 
 /// <summary>Detects gzip and zstd by their magic bytes, since media types and file names are often wrong.</summary>
 internal static class Decompression
 {
-    // containerd's limit, 512 MiB. The library's default rejects what `zstd --long=28` writes.
+    // containerd's limit, 512 MiB. The default rejects what `zstd --long=28` writes.
     private const int ZstdWindowLogMax = 29;
 
     /// <summary>Returns the next bytes of a seekable stream without advancing it, padded with zeros.</summary>
@@ -30,20 +29,12 @@ internal static class Decompression
 
     /// <param name="packed">A seekable stream, which the result takes ownership of.</param>
     /// <returns><paramref name="packed"/> itself if it is not compressed.</returns>
-    public static Stream Open(Stream packed)
+    public static Stream Open(Stream packed) => SuffixOf(packed) switch
     {
-        switch (SuffixOf(packed))
-        {
-            case "+gzip":
-                return new GZipStream(packed, CompressionMode.Decompress);
-            case "+zstd":
-                var zstd = new ZstdSharp.DecompressionStream(packed, leaveOpen: false);
-                zstd.SetParameter(ZSTD_dParameter.ZSTD_d_windowLogMax, ZstdWindowLogMax);
-                return zstd;
-            default:
-                return packed;
-        }
-    }
+        "+gzip" => new GZipStream(packed, CompressionMode.Decompress),
+        "+zstd" => new ZstandardStream(packed, new ZstandardDecompressionOptions { MaxWindowLog2 = ZstdWindowLogMax }),
+        _ => packed,
+    };
 
     /// <summary>Reads from a stream that <see cref="Open"/> returned.</summary>
     /// <exception cref="InvalidDataException">The compressed data is corrupt.</exception>
@@ -53,8 +44,9 @@ internal static class Decompression
         {
             return plain.Read(buffer);
         }
-        catch (Exception damaged) when (damaged is ZstdSharp.ZstdException or EndOfStreamException)
+        catch (Exception damaged) when (plain is ZstandardStream && damaged is InvalidDataException or IOException)
         {
+            // A frame whose window is over the limit causes the IOException.
             throw new InvalidDataException($"zstd: {damaged.Message}", damaged);
         }
     }

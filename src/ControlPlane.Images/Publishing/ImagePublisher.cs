@@ -190,7 +190,7 @@ public sealed class ImagePublisher : IDisposable
         {
             return await Task.Run(work);
         }
-        catch (Exception failure) when (failure is RegistryException or InvalidDataException or ZstdSharp.ZstdException)
+        catch (Exception failure) when (failure is RegistryException or InvalidDataException)
         {
             throw new IOException($"{what}: {failure.Message}", failure);
         }

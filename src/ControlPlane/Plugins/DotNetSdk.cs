@@ -7,7 +7,7 @@ namespace ControlPlane.Plugins;
 /// <summary>Runs the local .NET SDK, which builds plug-ins.</summary>
 internal static class DotNetSdk
 {
-    private const string Missing = "plug-ins are built with the .NET SDK, version 10 or later, and there is no "
+    private const string Missing = "plug-ins are built with the .NET SDK, version 11 or later, and there is no "
         + "\"dotnet\" on the PATH: install it from https://dot.net";
 
     /// <summary>Runs <c>dotnet</c> to completion.</summary>

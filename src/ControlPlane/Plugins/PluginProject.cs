@@ -4,7 +4,7 @@ namespace ControlPlane.Plugins;
 internal static class PluginProject
 {
     /// <summary>The version that this repository's own tests use.</summary>
-    public const string XunitVersion = "4.0.2";
+    public const string XunitVersion = "4.0.4";
 
     private const string EntryPoint = "return await Plugin.RunAsync(args);";
 
@@ -97,7 +97,7 @@ internal static class PluginProject
         <Project Sdk="Microsoft.NET.Sdk">
           <PropertyGroup>
             <OutputType>Exe</OutputType>
-            <TargetFramework>net10.0</TargetFramework>
+            <TargetFramework>net11.0</TargetFramework>
             <Nullable>enable</Nullable>
             <ImplicitUsings>enable</ImplicitUsings>
             <NuGetAudit>false</NuGetAudit>

@@ -97,7 +97,7 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         var image = new DebianImage("libstdc++6", "openssl") { Trees = trees, Variables = variables };
         var offline = TestImage.Text(
             "nuget.config", "<configuration><packageSources><clear/></packageSources></configuration>");
-        _app.Registry.Add("dotnet/sdk:10.0", await image.BuildAsync(_app.Scratch, TestImage.Layer(offline)));
+        _app.Registry.Add("dotnet/sdk:11.0", await image.BuildAsync(_app.Scratch, TestImage.Layer(offline)));
         await _app.StartAsync();
         await _app.ShellAsync("""
             mkdir shop; cd shop; dotnet new sln --no-update-check

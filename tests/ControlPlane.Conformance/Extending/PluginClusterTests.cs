@@ -138,7 +138,7 @@ public sealed class PluginClusterTests : IDisposable
         var project = await File.ReadAllTextAsync(_scratch["web-page/src/web-page.csproj"]);
         File.Delete(_scratch["web-page/src/web-page.csproj"]);
         await File.WriteAllTextAsync(_scratch["web-page/src/Acme.WebPage.csproj"], project.Replace(
-            "<ItemGroup>", "<ItemGroup><PackageReference Include=\"KubernetesClient\" Version=\"21.0.8\" />"));
+            "<ItemGroup>", "<ItemGroup><PackageReference Include=\"KubernetesClient\" Version=\"21.0.41\" />"));
         await File.WriteAllTextAsync(_scratch["web-page/src/Program.cs"], """
             Console.WriteLine($"loaded {new k8s.Models.ResourceQuantity("1Ki").ToInt32()}");
             return await Plugin.RunAsync(args);

@@ -109,7 +109,12 @@ internal sealed class TestImage
         return packed.ToArray();
     }
 
-    public static byte[] Zstd(byte[] plain) => new ZstdSharp.Compressor().Wrap(plain).ToArray();
+    public static byte[] Zstd(byte[] plain)
+    {
+        using var packed = new MemoryStream();
+        using (var zstd = new ZstandardStream(packed, CompressionMode.Compress)) zstd.Write(plain);
+        return packed.ToArray();
+    }
 
     /// <summary>Returns the path of a binary on this host, or null.</summary>
     public static string? FindBinary(string name) => ((string[])["/usr/bin", "/bin", "/usr/sbin", "/sbin"])

@@ -24,7 +24,7 @@ public sealed class AddressParserTests
         ["AgentFlags"] = 1,
         ["CertificateAuthority"] = 1,
         ["CriSandboxes"] = 2,
-        ["DnsResolver"] = 2,
+        ["ClusterResolver"] = 2,
         ["EnvironmentProxy"] = 3,
         ["IngressListener"] = 1,
         ["PeerListener"] = 1,

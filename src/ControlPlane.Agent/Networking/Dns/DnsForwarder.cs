@@ -42,8 +42,8 @@ internal sealed class DnsForwarder(Func<IEnumerable<IPEndPoint>> upstreams, Time
     }
 
     // The codes after which glibc asks the next server.
-    private static bool IsFailure(byte[] response) => (DnsResponseCode)(response[3] & 15)
-        is DnsResponseCode.ServerFailure or DnsResponseCode.NotImplemented or DnsResponseCode.Refused;
+    private static bool IsFailure(byte[] response) => (DnsRcode)(response[3] & 15)
+        is DnsRcode.ServerFailure or DnsRcode.NotImplemented or DnsRcode.Refused;
 
     private bool IsSilent(IPEndPoint server)
     {

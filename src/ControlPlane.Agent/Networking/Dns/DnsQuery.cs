@@ -5,7 +5,7 @@ using System.Text;
 namespace ControlPlane.Agent.Networking.Dns;
 
 /// <summary>The DNS response codes (RCODEs) that the agent uses.</summary>
-internal enum DnsResponseCode
+internal enum DnsRcode
 {
     Found = 0,
     FormatError = 1,
@@ -38,7 +38,7 @@ internal sealed record DnsQuery(string Name, RecordType Type, byte[] Head)
     private const byte TimeToLiveSeconds = 5;
 
     /// <summary>The response code for an unsupported query, or null if the query is served.</summary>
-    public DnsResponseCode? Rejection { get; init; }
+    public DnsRcode? Rejection { get; init; }
 
     /// <summary>The UDP payload size in the query's OPT record (RFC 6891), or null if it has none.</summary>
     public int? EdnsSizeBytes { get; init; }
@@ -54,7 +54,7 @@ internal sealed record DnsQuery(string Name, RecordType Type, byte[] Head)
         if (message.Length < HeaderBytes || (message[2] & IsResponse) != 0) return null;
         var question = ReadQuestion(message) ?? new("", 0, message[..HeaderBytes].ToArray())
         {
-            Rejection = DnsResponseCode.FormatError,
+            Rejection = DnsRcode.FormatError,
         };
 
         // OPT: the root name, its type, the payload size in place of the class, and the version within the TTL.
@@ -64,11 +64,11 @@ internal sealed record DnsQuery(string Name, RecordType Type, byte[] Head)
             question = question with
             {
                 EdnsSizeBytes = high << 8 | low,
-                Rejection = version == 0 ? question.Rejection : DnsResponseCode.BadVersion,
+                Rejection = version == 0 ? question.Rejection : DnsRcode.BadVersion,
             };
         }
 
-        return (message[2] & Opcode) == 0 ? question : question with { Rejection = DnsResponseCode.NotImplemented };
+        return (message[2] & Opcode) == 0 ? question : question with { Rejection = DnsRcode.NotImplemented };
     }
 
     /// <summary>Builds a recursive query with a random ID.</summary>
@@ -84,12 +84,12 @@ internal sealed record DnsQuery(string Name, RecordType Type, byte[] Head)
     /// A longer response is truncated and has the TC bit set, so the client retries over TCP.
     /// </param>
     /// <param name="authority">The zone's SOA record, for a negative response (RFC 2308).</param>
-    public byte[] BuildResponse(DnsResponseCode code, IEnumerable<DnsRecord> records, int sizeMaxBytes,
+    public byte[] BuildResponse(DnsRcode code, IEnumerable<DnsRecord> records, int sizeMaxBytes,
         (string Zone, DnsRecord Soa)? authority = null)
     {
         List<byte> bytes = [.. Head];
         var flags = IsResponse | Head[2] & (Opcode | RecursionDesired)
-            | (code is DnsResponseCode.Found or DnsResponseCode.NoSuchName ? IsAuthoritative : 0);
+            | (code is DnsRcode.Found or DnsRcode.NoSuchName ? IsAuthoritative : 0);
         byte[] opt = EdnsSizeBytes is null ? []
             : [0, 0, (byte)RecordType.Opt, DatagramSizeMaxBytes >> 8, 0, (byte)((int)code >> 4), 0, 0, 0, 0, 0];
         bool TryAppend(byte[] owner, DnsRecord record)
@@ -149,7 +149,7 @@ internal sealed record DnsQuery(string Name, RecordType Type, byte[] Head)
             && type is not (RecordType.Axfr or RecordType.Ixfr);
         return new(string.Join('.', labels), type, message[..(at + TypeAndClassBytes)].ToArray())
         {
-            Rejection = isServed ? null : DnsResponseCode.Refused,
+            Rejection = isServed ? null : DnsRcode.Refused,
         };
     }
 }

@@ -6,7 +6,7 @@ namespace ControlPlane.Agent.Networking.Dns;
 /// The answer section of an upstream response, with names decompressed so that the records can be copied into another
 /// message.
 /// </summary>
-internal sealed record DnsResponse(DnsResponseCode Code, bool IsTruncated, List<DnsRecord> Records)
+internal sealed record DnsResponse(DnsRcode Code, bool IsTruncated, List<DnsRecord> Records)
 {
     private const int NameBytesMax = 255;
 
@@ -14,7 +14,7 @@ internal sealed record DnsResponse(DnsResponseCode Code, bool IsTruncated, List<
     public static DnsResponse? Read(byte[] message, byte[] query)
     {
         if (message.Length < query.Length || !message.AsSpan().StartsWith(query.AsSpan(0, 2))) return null;
-        var response = new DnsResponse((DnsResponseCode)(message[3] & 15), (message[2] & 2) != 0, []);
+        var response = new DnsResponse((DnsRcode)(message[3] & 15), (message[2] & 2) != 0, []);
         if (response.IsTruncated) return response;
 
         // The query consists of only a header and a question, which the response repeats.

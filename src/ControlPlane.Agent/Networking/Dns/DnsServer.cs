@@ -18,7 +18,7 @@ internal sealed class DnsServer : IAsyncDisposable
 
     private static readonly TimeSpan ConnectionTimeMax = TimeSpan.FromSeconds(10);
 
-    private readonly DnsResolver _resolver;
+    private readonly ClusterResolver _resolver;
     private readonly Socket _datagrams;
     private readonly Socket _connections;
     private readonly ConnectionLimiter _limiter;
@@ -26,7 +26,7 @@ internal sealed class DnsServer : IAsyncDisposable
     /// <param name="udpPort">
     /// The preferred port, or 0 for any. Another is used if it is taken, and likewise for TCP.
     /// </param>
-    public DnsServer(DnsResolver resolver, int udpPort, int tcpPort, TimeProvider time, ILogger logger)
+    public DnsServer(ClusterResolver resolver, int udpPort, int tcpPort, TimeProvider time, ILogger logger)
     {
         _resolver = resolver;
         _limiter = new("dns-server", ConcurrencyMax, time, logger);

@@ -25,14 +25,14 @@ public sealed class DnsForwarderTests : IDisposable
     }
 
     [Theory]
-    [InlineData(DnsResponseCode.ServerFailure, DnsResponseCode.Found)]
-    [InlineData(DnsResponseCode.Refused, DnsResponseCode.NoSuchName)]
-    [InlineData(DnsResponseCode.ServerFailure, DnsResponseCode.Refused)]
+    [InlineData(DnsRcode.ServerFailure, DnsRcode.Found)]
+    [InlineData(DnsRcode.Refused, DnsRcode.NoSuchName)]
+    [InlineData(DnsRcode.ServerFailure, DnsRcode.Refused)]
     public async Task After_an_error_the_next_server_decides(object first, object second)
     {
         var lookup = LookUpAsync();
-        await RespondAsync(_first, (DnsResponseCode)first);
-        await RespondAsync(_second, (DnsResponseCode)second);
+        await RespondAsync(_first, (DnsRcode)first);
+        await RespondAsync(_second, (DnsRcode)second);
         Assert.Equal(second, await lookup);
     }
 
@@ -42,40 +42,40 @@ public sealed class DnsForwarderTests : IDisposable
         var delayed = LookUpAsync();
         await _first.ReceiveAsync().OrTimeoutAsync();
         _time.Advance(TimeSpan.FromSeconds(2));
-        await RespondAsync(_second, DnsResponseCode.NoSuchName);
-        Assert.Equal(DnsResponseCode.NoSuchName, await delayed);
+        await RespondAsync(_second, DnsRcode.NoSuchName);
+        Assert.Equal(DnsRcode.NoSuchName, await delayed);
 
         // The clock stands still from here on.
         var prompt = LookUpAsync();
-        await RespondAsync(_second, DnsResponseCode.NoSuchName);
-        Assert.Equal(DnsResponseCode.NoSuchName, await prompt);
+        await RespondAsync(_second, DnsRcode.NoSuchName);
+        Assert.Equal(DnsRcode.NoSuchName, await prompt);
 
-        await RespondAsync(_first, DnsResponseCode.Found);
-        var firstResponse = RespondAsync(_first, DnsResponseCode.Found);
-        var secondResponse = RespondAsync(_second, DnsResponseCode.NoSuchName);
-        await Eventually.BecomesAsync(RaceAsync, code => code == DnsResponseCode.Found);
+        await RespondAsync(_first, DnsRcode.Found);
+        var firstResponse = RespondAsync(_first, DnsRcode.Found);
+        var secondResponse = RespondAsync(_second, DnsRcode.NoSuchName);
+        await Eventually.BecomesAsync(RaceAsync, code => code == DnsRcode.Found);
 
-        async Task<DnsResponseCode> RaceAsync()
+        async Task<DnsRcode> RaceAsync()
         {
             var code = await LookUpAsync();
-            if (code == DnsResponseCode.Found) return code;
+            if (code == DnsRcode.Found) return code;
             await secondResponse;
-            secondResponse = RespondAsync(_second, DnsResponseCode.NoSuchName);
+            secondResponse = RespondAsync(_second, DnsRcode.NoSuchName);
             return code;
         }
 
         await firstResponse;
     }
 
-    private static async Task RespondAsync(UdpClient server, DnsResponseCode code)
+    private static async Task RespondAsync(UdpClient server, DnsRcode code)
     {
         var query = await server.ReceiveAsync().OrTimeoutAsync();
         await server.SendAsync(DnsQuery.Read(query.Buffer)!.BuildResponse(code, [], 512), query.RemoteEndPoint);
     }
 
-    private async Task<DnsResponseCode> LookUpAsync()
+    private async Task<DnsRcode> LookUpAsync()
     {
         var response = await _forwarder.ForwardAsync(Query, isTcp: false, default).OrTimeoutAsync();
-        return (DnsResponseCode)(response![3] & 15);
+        return (DnsRcode)(response![3] & 15);
     }
 }

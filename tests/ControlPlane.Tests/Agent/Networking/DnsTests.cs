@@ -78,7 +78,7 @@ public sealed class DnsTests
     {
         var question = Query(name, Enum.Parse<RecordType>(type));
         var response = (await Resolver().ResolveAsync(question, isTcp: true, default))!;
-        Assert.Equal(outcome, $"{(DnsResponseCode)(response[3] & 15)} {response[7]}");
+        Assert.Equal(outcome, $"{(DnsRcode)(response[3] & 15)} {response[7]}");
         Assert.Contains(hexInResponse, Convert.ToHexStringLower(response[question.Length..]));
     }
 
@@ -108,7 +108,7 @@ public sealed class DnsTests
             new Socket(AddressFamily.InterNetwork, isTcp ? SocketType.Stream : SocketType.Dgram, default);
         rejecting.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         if (!isTcp) rejecting.Connect(outside.Udp);
-        var resolver = new DnsResolver(
+        var resolver = new ClusterResolver(
             () => [(IPEndPoint)rejecting.LocalEndPoint!, isTcp ? outside.Tcp : outside.Udp], new FakeTimeProvider());
         var question = Query("7.0.96.10.in-addr.arpa", RecordType.Ptr);
         Assert.Equal(await Resolver().ResolveAsync(question, isTcp, default),
@@ -116,15 +116,15 @@ public sealed class DnsTests
     }
 
     [Theory]
-    [InlineData(2, 0x11, DnsResponseCode.NotImplemented)]
-    [InlineData(5, 2, DnsResponseCode.FormatError)]
-    [InlineData(18, 3, DnsResponseCode.Refused)]
+    [InlineData(2, 0x11, DnsRcode.NotImplemented)]
+    [InlineData(5, 2, DnsRcode.FormatError)]
+    [InlineData(18, 3, DnsRcode.Refused)]
     public async Task Other_opcodes_counts_and_classes_get_an_error(int at, byte value, object outcome)
     {
         var question = Query("a", RecordType.Txt);
         question[at] = value;
         var response = (await Resolver().ResolveAsync(question, isTcp: false, default))!;
-        Assert.Equal((outcome, question[2] | 0x80), ((DnsResponseCode)(response[3] & 15), response[2]));
+        Assert.Equal((outcome, question[2] | 0x80), ((DnsRcode)(response[3] & 15), response[2]));
     }
 
     [Fact]
@@ -135,18 +135,18 @@ public sealed class DnsTests
         query[11] = 1;
         var question = DnsQuery.Read(query)!;
         var response = question.BuildResponse(
-            DnsResponseCode.Found, Enumerable.Repeat(DnsRecord.Address(IPAddress.Any), 60), question.DatagramSizeBytes);
+            DnsRcode.Found, Enumerable.Repeat(DnsRecord.Address(IPAddress.Any), 60), question.DatagramSizeBytes);
         Assert.Equal((0, 60, 1), (response[2] & 2, response[7], response[11]));
         Assert.Equal(opt, response[^opt.Length..]);
         query[^5] = 1;
-        Assert.Equal(DnsResponseCode.BadVersion, DnsQuery.Read(query)!.Rejection);
+        Assert.Equal(DnsRcode.BadVersion, DnsQuery.Read(query)!.Rejection);
     }
 
     [Fact]
     public async Task An_ExternalName_is_followed_upstream_for_any_type()
     {
         using var upstream = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
-        var resolver = new DnsResolver(() => [(IPEndPoint)upstream.Client.LocalEndPoint!], new FakeTimeProvider());
+        var resolver = new ClusterResolver(() => [(IPEndPoint)upstream.Client.LocalEndPoint!], new FakeTimeProvider());
         resolver.Set(Names);
         var answering = resolver.ResolveAsync(Query("mail.shop.svc.cluster.local", RecordType.Mx), false, default);
         var query = await upstream.ReceiveAsync();
@@ -172,7 +172,7 @@ public sealed class DnsTests
     public void A_response_that_exceeds_a_datagram_is_marked_truncated()
     {
         var response = DnsQuery.Read(Query("a", RecordType.A))!
-            .BuildResponse(DnsResponseCode.Found, Enumerable.Repeat(DnsRecord.Address(IPAddress.Any), 100), 512);
+            .BuildResponse(DnsRcode.Found, Enumerable.Repeat(DnsRecord.Address(IPAddress.Any), 100), 512);
         Assert.Equal((2, 30, 19 + 30 * 16), (response[2] & 2, response[7], response.Length));
     }
 
@@ -198,9 +198,9 @@ public sealed class DnsTests
             .For(Read<Pod>($"{{'metadata':{{'namespace':'a'}},'spec':{{ {spec} }} }}"), IPAddress.Parse("10.244.0.0"))
             .ToString());
 
-    private static DnsResolver Resolver()
+    private static ClusterResolver Resolver()
     {
-        var resolver = new DnsResolver(() => [], new FakeTimeProvider()) { Ranges = ClusterRanges.Default };
+        var resolver = new ClusterResolver(() => [], new FakeTimeProvider()) { Ranges = ClusterRanges.Default };
         resolver.Set(Names);
         return resolver;
     }

@@ -7,7 +7,7 @@ namespace ControlPlane.Agent.Networking.Dns;
 
 /// <summary>Resolves the cluster's names and addresses, and forwards all other queries unchanged.</summary>
 /// <param name="upstreams">Returns the upstream servers, in the order to try them.</param>
-internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeProvider time)
+internal sealed class ClusterResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeProvider time)
 {
     public const int Port = 53;
 
@@ -58,7 +58,7 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
         }
 
         var response = isInside ? null : await _forwarder.ForwardAsync(message, isTcp, cancellationToken);
-        return response ?? question.BuildResponse(DnsResponseCode.ServerFailure, [], sizeMaxBytes);
+        return response ?? question.BuildResponse(DnsRcode.ServerFailure, [], sizeMaxBytes);
     }
 
     private static IPAddress? AddressIn(string reverseName) =>
@@ -94,7 +94,7 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
             if (!ClusterZone.IsInClusterDomain(target))
             {
                 var upstream = await LookUpAsync(target, question.Type, cancellationToken);
-                return question.BuildResponse(upstream?.Code ?? DnsResponseCode.ServerFailure,
+                return question.BuildResponse(upstream?.Code ?? DnsRcode.ServerFailure,
                     [.. aliases, .. upstream?.Records ?? []], sizeMaxBytes);
             }
 
@@ -105,7 +105,7 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
         var found = (records ?? []).Where(record => record.Type == question.Type || question.Type == RecordType.Any)
             .Shuffle().ToList();
         return question.BuildResponse(
-            records is null ? DnsResponseCode.NoSuchName : DnsResponseCode.Found, [.. aliases, .. found],
+            records is null ? DnsRcode.NoSuchName : DnsRcode.Found, [.. aliases, .. found],
             sizeMaxBytes, found.Count == 0 && ClusterZone.IsInClusterDomain(question.Name)
                 ? ClusterZone.Authority : null);
     }
@@ -116,7 +116,7 @@ internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeP
         var query = DnsQuery.NewQuery(name, type);
         var response = await QueryAsync(isTcp: false);
         if (response is { IsTruncated: true }) response = await QueryAsync(isTcp: true);
-        return response is { IsTruncated: false, Code: DnsResponseCode.Found or DnsResponseCode.NoSuchName }
+        return response is { IsTruncated: false, Code: DnsRcode.Found or DnsRcode.NoSuchName }
             ? response : null;
 
         async Task<DnsResponse?> QueryAsync(bool isTcp) =>
