@@ -133,9 +133,9 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, ImageReference 
                     ($"timed out: no data for {IdleTimeout.TotalSeconds:0}s", RegistryFailure.Transient),
                 OperationCanceledException => ("timed out while connecting", RegistryFailure.Transient),
                 { InnerException: AuthenticationException handshake } =>
-                    ($"{handshake.Message.TrimEnd('.')}. The node must trust the registry's CA, and the "
-                    + "registry must send its full certificate chain; for a registry without TLS, start the agent "
-                        + "with --registries", RegistryFailure.Unreachable),
+                    ($"{handshake.GetBaseException().Message.TrimEnd('.')}. The node must trust the registry's CA, "
+                        + "and the registry must send its full certificate chain; for a registry without TLS, start "
+                        + "the agent with --registries", RegistryFailure.Unreachable),
                 HttpRequestException
                 {
                     HttpRequestError: HttpRequestError.NameResolutionError or HttpRequestError.ConnectionError

@@ -66,8 +66,8 @@ internal sealed class PeerConnector(
             // With TLS 1.3, a peer rejects this server's certificate by closing the connection after the handshake.
             if (exception is AuthenticationException || isSecured && exception is IOException and not RejectedException)
             {
-                throw new IOException(
-                    $"connect to {target}: {exception.Message.TrimEnd('.')}. {RotationRemedy}", exception);
+                var cause = exception.GetBaseException().Message.TrimEnd('.');
+                throw new IOException($"connect to {target}: {cause}. {RotationRemedy}", exception);
             }
 
             throw exception as IOException ?? new IOException($"connect to {target}: {exception.Message}", exception);
@@ -124,11 +124,14 @@ internal sealed class PeerConnector(
             await stream.DisposeAsync();
             return null;
         }
-        catch (AuthenticationException untrusted) when (untrusted.Message.Contains("certificate chain"))
+        catch (AuthenticationException failure)
         {
             await stream.DisposeAsync();
-            throw new AuthenticationException(
-                $"its certificate is not from a CA that this server trusts. {RotationRemedy}", untrusted);
+            var cause = failure.GetBaseException().Message;
+            var message = cause.Contains("certificate chain")
+                ? $"its certificate is not from a CA that this server trusts. {RotationRemedy}"
+                : cause;
+            throw new AuthenticationException(message, failure);
         }
         catch
         {

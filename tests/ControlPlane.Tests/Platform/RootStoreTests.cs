@@ -91,7 +91,7 @@ public sealed class RootStoreTests : IAsyncLifetime
         dialed.Close();
         await serving;
         if (fault is null) Assert.Null(rejection);
-        else Assert.Contains(fault, rejection?.Message);
+        else Assert.Contains(fault, rejection?.GetBaseException().Message);
     }
 
     [Fact]
@@ -131,6 +131,6 @@ public sealed class RootStoreTests : IAsyncLifetime
         using var http = new HttpClient(HttpHandlers.Create(Trust(), ProxyPolicy.Direct));
         http.DefaultRequestHeaders.Host = host;
         var failure = await Record.ExceptionAsync(() => http.GetAsync(_backend.Address));
-        return failure is null ? null : Assert.IsType<AuthenticationException>(failure.InnerException).Message;
+        return failure is null ? null : Assert.IsType<AuthenticationException>(failure.GetBaseException()).Message;
     }
 }
