@@ -75,8 +75,10 @@ use_release() { # COMMIT
     source=$(mktemp -d)
     trap 'rm -rf "$source"' EXIT
     rm -rf "$directory.new"
-    git archive "$1" | tar -x -C "$source" &&
-      dotnet build "$source/src/ControlPlane" -v quiet -p:RunAnalyzers=false -o "$directory.new" 9>&- &&
+    # This SDK builds it. It brings the runtime that it was released for, which the host may lack.
+    git archive "$1" | tar -x -C "$source" --exclude global.json &&
+      dotnet build "$source/src/ControlPlane" -v quiet -o "$directory.new" --self-contained --use-current-runtime \
+        -p:RunAnalyzers=false -p:LangVersion=14 -p:TreatWarningsAsErrors=false 9>&- &&
       mv "$directory.new" "$directory"
   ) 9>"$directory.lock" || return
   export "$variable=$directory/controlplane"
