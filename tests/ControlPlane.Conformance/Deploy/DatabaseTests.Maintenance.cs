@@ -11,14 +11,16 @@ public sealed partial class DatabaseTests
         Assert.SkipWhen(postgres >= 17, "needs a postgresql older than 17, as in Debian 12");
         await StartReplicasAsync(machineCount: 3);
         await DeployAsync($"postgres: {{version: {postgres}}}");
-        await SqlAsync("create table t as select 1 n");
+        await SqlAsync("create table t as select 1 n; create index on t (n)");
 
         PublishMinorRelease(postgres);
         await UpdateToMinorReleaseAsync();
+        await CheckIndexesAsync();
         await SqlAsync("insert into t values (2)");
 
         await RunAsync("controlplane app db upgrade postgres 17 --image patroni:17");
         Assert.StartsWith("1,2\n17", await SqlAsync($"{Numbers}; show server_version"));
+        await CheckIndexesAsync();
 
         await DeployAsOwnerAsync(Three);
         await SqlAsync("insert into t values (3)");

@@ -67,7 +67,7 @@ public sealed partial class DatabaseTests
         await DeployAsOwnerAsync(Three);
         await PrintsAsync($"ls {Archive}/*.base && ls -d ../machine-?/volumes/*/outbox | wc -l; sleep 1", "\n3$");
         var time = await RunAsync($"{Admin} -c 'create table t as select 1 n' -c 'grant all on t to app' "
-            + "-c 'select now()'");
+            + "-c 'create index on t (n)' -c 'select now()'");
         await SqlAsync("insert into t values (2)");
 
         // Both rows are still in the open segment, so the archive can get them only from a standby.
@@ -88,6 +88,7 @@ public sealed partial class DatabaseTests
 
         var restored = await RunAsync($"controlplane app db restore postgres --time '{time}'");
         await EveryMemberHasAsync("1");
+        await CheckIndexesAsync();
         await ReturnAsync(restored);
         await SqlAsync("insert into t values (5)");
         await EveryMemberHasAsync("1,2,3,4,5");
@@ -101,7 +102,7 @@ public sealed partial class DatabaseTests
         await StartReplicasAsync(machineCount: 3);
         await SetUpBackupsAsync();
         await DeployAsOwnerAsync(Three);
-        await SqlAsync("create table t as select 1 n");
+        await SqlAsync("create table t as select 1 n; create index on t (n)");
         Assert.Contains("401", await RunAsync("kubectl exec shop-postgres-0 -- python3 -c 'import urllib.request as r; "
             + "r.urlopen(\"http://127.0.0.1:8008/reload\", b\"\")'", 1));
         Assert.Contains("is the primary", await RunAsync("controlplane app db rebuild postgres a", 1));
@@ -115,6 +116,7 @@ public sealed partial class DatabaseTests
         await SqlAsync("insert into t values (2)");
         var imported = await RunAsync("controlplane app db import postgres ../p.dump");
         await EveryMemberHasAsync("1");
+        await CheckIndexesAsync();
         await ReturnAsync(imported);
         await RunAsync("controlplane app db backup postgres");
         await SqlAsync("insert into t values (3)");
