@@ -1,4 +1,7 @@
 #:package ControlPlane.Plugin@0.1.0
+// Earlier releases run it on .NET 10. To read its kinds, they run it on the .NET of the host.
+#:property TargetFramework=net10.0
+#:property RollForward=Major
 #:property PublishAot=false
 #:property NuGetAudit=false
 

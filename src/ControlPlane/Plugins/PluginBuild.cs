@@ -83,10 +83,8 @@ internal sealed partial record PluginBuild(string Source, string Name)
         timeout.CancelAfter(DeclarationTimeout);
         try
         {
-            // The project may target an older .NET than this host has. Servers also run it on theirs.
-            string[] arguments = ["--roll-forward", "Major", assembly, "--declaration"];
             var output = await DotNetSdk.RunAsync(
-                $"{Source} builds, but is not a valid plug-in", arguments, timeout.Token, variables);
+                $"{Source} builds, but is not a valid plug-in", [assembly, "--declaration"], timeout.Token, variables);
             var line = output.Split('\n')
                 .LastOrDefault(line => line.StartsWith(PluginProtocol.DeclarationMark, StringComparison.Ordinal));
             return EmbeddedJson.Read(line?[PluginProtocol.DeclarationMark.Length..]) is JsonObject document
