@@ -127,11 +127,7 @@ internal sealed class PeerConnector(
         catch (AuthenticationException failure)
         {
             await stream.DisposeAsync();
-            var cause = failure.GetBaseException().Message;
-            var message = cause.Contains("certificate chain")
-                ? $"its certificate is not from a CA that this server trusts. {RotationRemedy}"
-                : cause;
-            throw new AuthenticationException(message, failure);
+            throw new AuthenticationException(ExplainHandshake(failure.GetBaseException().Message), failure);
         }
         catch
         {
@@ -139,6 +135,15 @@ internal sealed class PeerConnector(
             throw;
         }
     }
+
+    private static string ExplainHandshake(string cause) => cause switch
+    {
+        _ when cause.Contains("certificate chain") =>
+            $"its certificate is not from a CA that this server trusts. {RotationRemedy}",
+        _ when cause.Contains("alert handshake failure") =>
+            $"it does not trust this server's certificate. {RotationRemedy}",
+        _ => cause,
+    };
 
     private Stream StreamOf(Socket socket) =>
         tls is null ? new NetworkStream(socket, ownsSocket: true) : new PeerStream(socket);

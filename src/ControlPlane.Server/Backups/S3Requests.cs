@@ -46,7 +46,7 @@ internal sealed class S3Requests(S3Location location, S3Timeouts timeouts)
                 var period = _hasConnected || !isTimeout ? timeouts.RetryPeriod : timeouts.Timeout;
                 if (!(isTimeout || IsTransient(failure)) || time.GetElapsedTime(failedAt.Value) > period)
                 {
-                    var reason = isTimeout ? "no response" : failure.Message.TrimEnd('.');
+                    var reason = isTimeout ? "no response" : ReasonOf(failure).TrimEnd('.');
                     throw new IOException($"{location}: {reason}; check the location and the AWS_* variables", failure);
                 }
             }
@@ -54,6 +54,11 @@ internal sealed class S3Requests(S3Location location, S3Timeouts timeouts)
             await Task.Delay(timeouts.Backoff.After(failures, Random.Shared.NextDouble()), time, stop);
         }
     }
+
+    private static string ReasonOf(Exception failure) =>
+        failure is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError }
+            ? failure.GetBaseException().Message
+            : failure.Message;
 
     // An endpoint that was never reached is more likely a typo than an outage, and is reported at once.
     private bool IsTransient(Exception failure) => failure switch

@@ -109,7 +109,7 @@ public sealed class SystemRootsTests : IDisposable
             $"SSL_CERT_FILE={file} AWS_ENDPOINT_URL={backend.Address} AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b");
         var list = await RunAsync(variables, "backup", "list", "s3://bucket");
         Assert.True(list.ExitCode == (isTrusted ? 0 : 1), $"{list}");
-        Assert.Equal(!isTrusted, list.Error.Contains("SSL connection could not be established"));
+        Assert.Equal(!isTrusted, list.Error.Contains("errors in the certificate chain"));
     }
 
     [Fact]

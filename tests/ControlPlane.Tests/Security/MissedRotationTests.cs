@@ -13,8 +13,10 @@ namespace ControlPlane.Tests.Security;
 
 public sealed class MissedRotationTests
 {
-    [Fact]
-    public async Task Both_ends_name_the_files_to_copy_when_a_peer_is_from_an_untrusted_ca()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Both_ends_name_the_files_to_copy_when_a_peer_is_from_an_untrusted_ca(bool isDialerRetired)
     {
         using var scratch = new Scratch();
         var current = PkiDirectory.OpenOrCreate(scratch["current"], ["127.0.0.1"], TimeProvider.System);
@@ -25,11 +27,12 @@ public sealed class MissedRotationTests
             new(new MemberIdentity(Guid.Empty, 0, "s1"), new PeerInfo("s1", 0, 0), "",
                 new PeerTls(own.Certificate, current.Trust), null);
 
-        var dialing = ConnectorOf(retired)
+        var dialing = ConnectorOf(isDialerRetired ? retired : current)
             .ConnectAsync($"{listener.LocalEndpoint}", default, ConnectionKind.Join, default);
         var socket = await listener.AcceptSocketAsync();
+        var acceptor = ConnectorOf(isDialerRetired ? current : retired);
         var accepted = await Assert.ThrowsAsync<AuthenticationException>(
-            () => ConnectorOf(current).AcceptAsync(socket, NullLogger.Instance, default));
+            () => acceptor.AcceptAsync(socket, NullLogger.Instance, default));
         Assert.Contains("pki/keyring.json", accepted.Message);
         Assert.Contains("pki/keyring.json", (await Assert.ThrowsAsync<IOException>(() => dialing)).Message);
     }
