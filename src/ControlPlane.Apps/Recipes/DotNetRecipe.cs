@@ -83,7 +83,11 @@ internal static partial class DotNetRecipe
 
     private static (string Tag, string? File) TargetOf(Project project, string path)
     {
-        foreach (var file in (string[])[path, "Directory.Build.props"])
+        // MSBuild imports the nearest of these, which may import the next.
+        var directories = path.Split('/')[..^1];
+        var inherited = Enumerable.Range(0, directories.Length + 1).Reverse()
+            .Select(depth => string.Join('/', [.. directories[..depth], "Directory.Build.props"]));
+        foreach (var file in inherited.Prepend(path))
         {
             if (project.Find(file, @"<TargetFramework>\s*net([0-9]+\.[0-9])") is { } target) return (target, file);
         }

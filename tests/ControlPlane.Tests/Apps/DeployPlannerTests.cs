@@ -37,6 +37,8 @@ public sealed partial class DeployPlannerTests : IDisposable
     [InlineData($"{Express}|.nvmrc=# comment\r20\r", "node:20", "npm install", "npm start")]
     [InlineData("""global.json={"sdk": {"version": "6.0.100", "rollForward": "latestMajor"}}|A.csproj=""" + WebSdk,
         "mcr.microsoft.com/dotnet/sdk:8.0", "publish", "A.dll")]
+    [InlineData("src/a/A.csproj=Microsoft.NET.Sdk.Web|src/Directory.Build.props=<TargetFramework>net11.0<"
+        + "|Directory.Build.props=<TargetFramework>net8.0<", "mcr.microsoft.com/dotnet/sdk:11.0", "publish", "A.dll")]
     [InlineData("go.mod|cmd/api/a.go=package main|cmd/tool/a.go=package main", "golang:1", "go build", "bin/api")]
     [InlineData($"a b/A.csproj={WebSdk}|b/B.csproj", "mcr.microsoft.com/dotnet/sdk:8.0", "'./a b/A.csproj'", "A.dll")]
     [InlineData("public/index.html|Procfile=release: true", "busybox", "", "-h /app/public/")]
