@@ -107,7 +107,7 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
     }
 
     [SlowFact]
-    public async Task An_agent_has_one_connection_and_does_not_look_lost_when_its_server_is_paused_or_killed()
+    public async Task An_agent_uses_one_server_and_does_not_look_lost_when_its_server_is_paused_or_killed()
     {
         await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "16s" };
         await pool.StartAsync("usual", "usual");
@@ -152,14 +152,15 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
         Assert.Equal(NamesOf(pods), NamesOf([.. (await cluster.FindAsync(Pods)).Items("items")]));
     }
 
-    /// <summary>Waits until a machine has exactly one connection to the servers, and returns its port.</summary>
+    /// <summary>Waits until a machine is connected to only one server, and returns its port.</summary>
+    /// <remarks>.NET's pool occasionally adds a second connection beside a new one (ADR 4).</remarks>
     private static async Task<int> ServerPortAsync(MachinePool pool, string machine, int except = 0) =>
         (await Eventually.BecomesAsync(async () =>
         {
             var words = (await pool.OnAsync(machine, "ss -Htn state established")).Split();
             return pool.ApiPorts.Values
                 .SelectMany(port => words.Where(word => word.Split(':')[^1] == $"{port}"), (port, _) => port).ToList();
-        }, ports => ports is [var only] && only != except))[0];
+        }, ports => ports.Count <= 2 && ports.Distinct().ToList() is [var only] && only != except))[0];
 
     // That outlasts the rounds in which the leader would taint the node.
     private static async Task UntilRenewedTwiceAsync(JsonCluster cluster, string node)
