@@ -75,10 +75,11 @@ use_release() { # COMMIT
     source=$(mktemp -d)
     trap 'rm -rf "$source"' EXIT
     rm -rf "$directory.new"
-    # This SDK builds it. It brings the runtime that it was released for, which the host may lack.
+    runtime=linux-$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')
+    # This SDK builds its portable binary. That has the runtime which it was released for, and which the host may lack.
     git archive "$1" | tar -x -C "$source" --exclude global.json &&
-      dotnet build "$source/src/ControlPlane" -v quiet -o "$directory.new" --self-contained --use-current-runtime \
-        -p:RunAnalyzers=false -p:LangVersion=14 -p:TreatWarningsAsErrors=false 9>&- &&
+      dotnet publish "$source/src/ControlPlane" -v quiet -o "$directory.new" -r "$runtime" --self-contained \
+        -p:PublishReadyToRun=false -p:RunAnalyzers=false -p:LangVersion=14 -p:TreatWarningsAsErrors=false 9>&- &&
       mv "$directory.new" "$directory"
   ) 9>"$directory.lock" || return
   export "$variable=$directory/controlplane"
