@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Differential;
@@ -97,19 +98,36 @@ public sealed class MesosClientTests : IDisposable
         Assert.Equal(
             HttpStatusCode.RequestEntityTooLarge, (await PostAsync(token, new(' ', (3 << 20) + 1))).StatusCode);
 
-        using var stream = await PostAsync(token, Subscribe);
+        using var stream = await SubscribeAsync(new(url), CredentialsOf(token), Subscribe);
+        Assert.Equal("HTTP/1.1 200 OK", await stream.ReadLineAsync().OrTimeoutAsync());
         await cluster.DeleteAsync($"{Account}/scheduler");
-        Assert.Matches("SUBSCRIBED(?s).*ERROR.*was deleted", await stream.Content.ReadAsStringAsync().OrTimeoutAsync());
+        var response = await stream.ReadToEndAsync().OrTimeoutAsync();
+        Assert.Matches("SUBSCRIBED(?s).*ERROR.*was deleted", response);
+
+        // Some clients need each record in a chunk of its own.
+        Assert.Matches(@"\r\n\r\n([0-9a-f]+\r\n\d+\n\{[^\r\n]*\}\r\n)+0\r\n\r\n\z", response);
 
         Task<HttpResponseMessage> PostAsync(string password, string body) => http.SendAsync(
             new(HttpMethod.Post, url)
             {
-                Headers =
-                {
-                    Authorization = new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($":{password}"))),
-                },
+                Headers = { Authorization = new("Basic", CredentialsOf(password)) },
                 Content = new StringContent(body, Encoding.UTF8, "application/json"),
             },
             HttpCompletionOption.ResponseHeadersRead);
+    }
+
+    private static string CredentialsOf(string password) =>
+        Convert.ToBase64String(Encoding.UTF8.GetBytes($":{password}"));
+
+    /// <summary>Returns the raw response, with the headers of its chunks.</summary>
+    private static async Task<StreamReader> SubscribeAsync(Uri url, string credentials, string call)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(url.Host, url.Port);
+        var request = $"POST {url.AbsolutePath} HTTP/1.1\r\nHost: {url.Authority}\r\nConnection: close\r\n"
+            + $"Authorization: Basic {credentials}\r\nContent-Type: application/json\r\n"
+            + $"Content-Length: {call.Length}\r\n\r\n{call}";
+        await socket.SendAsync(Encoding.ASCII.GetBytes(request));
+        return new(new NetworkStream(socket, ownsSocket: true));
     }
 }

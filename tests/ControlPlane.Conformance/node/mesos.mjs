@@ -28,6 +28,24 @@ const generate = scheduler.generateRequestTemplate;
   scheduler.requestTemplate.auth = `scheduler:${token}`;
 })();
 
+// The library needs one record in each `data` event, but Node.js 26 joins the HTTP chunks that arrive together.
+scheduler.on("sent_subscribe", () => {
+  const response = scheduler.httpRequest.res;
+  const emit = response.emit.bind(response);
+  let unread = "";
+  response.emit = (name, ...values) => {
+    if (name !== "data") return emit(name, ...values);
+    unread += values[0];
+    while (unread.includes("\n")) {
+      const end = unread.indexOf("\n") + 1 + parseInt(unread);
+      if (unread.length < end) break;
+      emit("data", unread.slice(0, end));
+      unread = unread.slice(end);
+    }
+    return true;
+  };
+});
+
 let isClosing = false;
 scheduler.on("error", (error) => {
   if (isClosing) return;
