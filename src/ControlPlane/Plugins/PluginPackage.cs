@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using System.Reflection;
 using System.Security.Cryptography;
 using System.Text;
@@ -16,6 +17,8 @@ internal static class PluginPackage
     public const string Id = "ControlPlane.Plugin";
 
     private const string Prefix = "plugin/";
+
+    private static readonly TimeSpan LockTimeout = TimeSpan.FromMinutes(1);
 
     // A plug-in's source pins the version that it was written for. The API is additive, so this package satisfies them
     // all.
@@ -38,15 +41,49 @@ internal static class PluginPackage
     internal static void Unpack(string packages)
     {
         var hash = Hash();
-        foreach (var version in EarlierVersions.Union([Version])) Unpack(packages, version, hash);
+        var missing = EarlierVersions.Union([Version]).Where(version => !IsUnpacked(packages, version, hash));
+        if (!missing.Any()) return;
+
+        // Another command may unpack them while this one waits, so the query runs again.
+        using var exclusive = WaitForLock(Path.Combine(packages, Id.ToLowerInvariant()));
+        foreach (var version in missing) Unpack(packages, version, hash);
+    }
+
+    private static bool IsUnpacked(string packages, string version, string hash)
+    {
+        var id = Id.ToLowerInvariant();
+        try
+        {
+            return File.ReadAllText(Path.Combine(packages, id, version, $"{id}.{version}.nupkg.sha512")) == hash;
+        }
+        catch (IOException)
+        {
+            return false;
+        }
+    }
+
+    private static FileStream WaitForLock(string directory)
+    {
+        Directory.CreateDirectory(directory);
+        var path = Path.Combine(directory, ".lock");
+        var started = Stopwatch.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                return new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+            }
+            catch (IOException) when (File.Exists(path) && Stopwatch.GetElapsedTime(started) < LockTimeout)
+            {
+                Thread.Sleep(50);
+            }
+        }
     }
 
     private static void Unpack(string packages, string version, string hash)
     {
         var id = Id.ToLowerInvariant();
         var directory = Path.Combine(packages, id, version);
-        var mark = Path.Combine(directory, $"{id}.{version}.nupkg.sha512");
-        if (File.Exists(mark) && File.ReadAllText(mark) == hash) return;
 
         // Build in a temporary directory and rename it, so that no other process sees a partial package.
         var temporary = Path.Combine(packages, id, $".{Environment.ProcessId}");

@@ -62,6 +62,17 @@ public sealed class PluginTemplateTests
     }
 
     [Fact]
+    public async Task Several_commands_can_unpack_the_package_at_once()
+    {
+        using var scratch = new Scratch();
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => Task.Factory.StartNew(
+            () => PluginPackage.Unpack(scratch.DirectoryPath), default, TaskCreationOptions.LongRunning,
+            TaskScheduler.Default)));
+        Assert.All(Directory.GetDirectories(scratch["controlplane.plugin"]),
+            version => Assert.True(File.Exists(Path.Combine(version, "lib", "net10.0", "ControlPlane.Api.dll"))));
+    }
+
+    [Fact]
     public void A_plug_in_sees_every_typed_kind_without_a_using()
     {
         using var scratch = new Scratch();
