@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
 
 namespace ControlPlane.Tests.Client.Http;
@@ -37,6 +38,9 @@ internal sealed class FakeServers : HttpMessageHandler
 
     public FakeServers FailToConnect(string host) =>
         Enqueue(host, () => throw new HttpRequestException(HttpRequestError.ConnectionError, "connection refused"));
+
+    public FakeServers ResetAfterConnecting(string host) =>
+        Enqueue(host, () => throw new SocketException((int)SocketError.NotConnected));
 
     public FakeServers TimeOut(string host) => Enqueue(host, () => throw new OperationCanceledException());
 
