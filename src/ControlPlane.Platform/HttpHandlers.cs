@@ -42,6 +42,10 @@ internal static class HttpHandlers
             UseProxy = proxy == ProxyPolicy.FromEnvironment,
             UseCookies = false,
             AllowAutoRedirect = false,
+
+            // Each handler adds observable instruments to its meter, and the default one keeps them until the process
+            // exits. Many of our handlers serve a single request, and nothing exports these metrics.
+            MeterFactory = DisabledMeterFactory.Instance,
         };
         configure?.Invoke(handler);
         return handler;

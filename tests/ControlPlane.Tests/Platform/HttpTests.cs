@@ -1,3 +1,5 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Client.Http;
@@ -16,6 +18,29 @@ public sealed class HttpTests
             () => HttpHandlers.Create(new() { CertificateChainPolicy = new() }, ProxyPolicy.Direct));
         using var handler = HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct);
         Assert.Equal((false, false, false), (handler.UseProxy, handler.UseCookies, handler.AllowAutoRedirect));
+    }
+
+    [Fact]
+    public async Task A_handler_leaves_no_instrument_in_the_process()
+    {
+        // The listener also sees existing instruments, and those of concurrent tests.
+        var isOurs = new AsyncLocal<bool>();
+        var published = new ConcurrentQueue<string>();
+        using var listener = new MeterListener();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (isOurs.Value && instrument.Name.StartsWith("http.client.")) published.Enqueue(instrument.Name);
+        };
+        listener.Start();
+        isOurs.Value = true;
+
+        // A handler creates its instruments at its first request.
+        var handler = HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct);
+        handler.ConnectCallback = (_, _) => throw new IOException("there is no server");
+        using var http = new HttpClient(handler);
+        await Assert.ThrowsAsync<HttpRequestException>(() => http.GetAsync("http://localhost"));
+
+        Assert.Empty(published);
     }
 
     [Fact]
