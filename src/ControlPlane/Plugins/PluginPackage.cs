@@ -54,7 +54,7 @@ internal static class PluginPackage
         var id = Id.ToLowerInvariant();
         try
         {
-            return File.ReadAllText(Path.Combine(packages, id, version, $"{id}.{version}.nupkg.sha512")) == hash;
+            return File.ReadAllText(Path.Combine(packages, id, version, HashFileOf(version))) == hash;
         }
         catch (IOException)
         {
@@ -73,8 +73,13 @@ internal static class PluginPackage
             {
                 return new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
             }
-            catch (IOException) when (File.Exists(path) && Stopwatch.GetElapsedTime(started) < LockTimeout)
+            catch (IOException) when (File.Exists(path))
             {
+                if (Stopwatch.GetElapsedTime(started) >= LockTimeout)
+                {
+                    throw new UserException($"another command has locked {path} for a minute; resume it or end it");
+                }
+
                 Thread.Sleep(50);
             }
         }
@@ -98,12 +103,20 @@ internal static class PluginPackage
 
         File.WriteAllText(Path.Combine(temporary, "build", $"{Id}.props"), Props());
         File.WriteAllText(Path.Combine(temporary, $"{id}.nuspec"), Nuspec(version));
-        File.WriteAllText(Path.Combine(temporary, $"{id}.{version}.nupkg.sha512"), hash);
+        File.WriteAllText(Path.Combine(temporary, HashFileOf(version)), hash);
         var metadata = new JsonObject { ["version"] = 2, ["contentHash"] = hash, ["source"] = null };
         File.WriteAllText(Path.Combine(temporary, ".nupkg.metadata"), metadata.ToJsonString());
-        if (Directory.Exists(directory)) Directory.Delete(directory, recursive: true);
+        if (Directory.Exists(directory))
+        {
+            // The hash goes first, so that the remains of an interrupted deletion do not count as unpacked.
+            File.Delete(Path.Combine(directory, HashFileOf(version)));
+            Directory.Delete(directory, recursive: true);
+        }
+
         Directory.Move(temporary, directory);
     }
+
+    private static string HashFileOf(string version) => $"{Id.ToLowerInvariant()}.{version}.nupkg.sha512";
 
     private static async Task<string> PackagesDirectoryAsync(CancellationToken cancellationToken)
     {
