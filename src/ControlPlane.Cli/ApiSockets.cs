@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using System.Net.WebSockets;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
@@ -61,20 +60,8 @@ internal static class ApiSockets
     public static bool IsDenied(WebSocketException failure) =>
         failure.Message.Contains("'403'", StringComparison.Ordinal);
 
-    private static async ValueTask<Stream> DialAsync(
-        SocketsHttpConnectionContext context, CancellationToken cancellationToken)
-    {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(context.DnsEndPoint, cancellationToken);
-            TcpKeepAlive.Enable(socket, idleSeconds: 10, probeSeconds: 3);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
-    }
+    private static ValueTask<Stream> DialAsync(
+        SocketsHttpConnectionContext context, CancellationToken cancellationToken) =>
+        HttpHandlers.DialAsync(
+            context, socket => TcpKeepAlive.Enable(socket, idleSeconds: 10, probeSeconds: 3), cancellationToken);
 }

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 
 namespace ControlPlane.Platform;
@@ -21,7 +22,7 @@ internal static class HttpHandlers
     /// From <c>ClientTls</c>, or with a chain policy from <c>Trust</c>. The handler owns it. If it trusts the system's
     /// roots, set its validation callback before this call.
     /// </param>
-    /// <param name="configure">Sets timeouts, pooling and the like.</param>
+    /// <param name="configure">Sets timeouts, pooling, the connect callback and the like.</param>
     public static SocketsHttpHandler Create(
         SslClientAuthenticationOptions trust, ProxyPolicy proxy, Action<SocketsHttpHandler>? configure = null)
     {
@@ -48,7 +49,30 @@ internal static class HttpHandlers
             MeterFactory = DisabledMeterFactory.Instance,
         };
         configure?.Invoke(handler);
+        var connect = handler.ConnectCallback
+            ?? ((context, cancellationToken) => DialAsync(context, configure: null, cancellationToken));
+        handler.ConnectCallback = async (context, cancellationToken) =>
+            RequireConnected(await connect(context, cancellationToken));
         return handler;
+    }
+
+    /// <summary>Opens a TCP connection, as a handler does by default.</summary>
+    /// <param name="configure">Sets options of the connected socket.</param>
+    public static async ValueTask<Stream> DialAsync(
+        SocketsHttpConnectionContext context, Action<Socket>? configure, CancellationToken cancellationToken)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(context.DnsEndPoint, cancellationToken);
+            configure?.Invoke(socket);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
     }
 
     /// <summary>
@@ -61,4 +85,20 @@ internal static class HttpHandlers
     /// <summary>Returns the policy for servers that a user has configured. A proxy cannot reach our loopback.</summary>
     public static ProxyPolicy ProxyFor(params IEnumerable<Uri> servers) =>
         servers.All(server => server.IsLoopback) ? ProxyPolicy.Direct : ProxyPolicy.FromEnvironment;
+
+    // The handler reads the peer's address after the callback, and throws a bare SocketException if the peer has reset
+    // the connection by then. Read here, the address is cached, and a failure becomes an HttpRequestException.
+    private static Stream RequireConnected(Stream stream)
+    {
+        try
+        {
+            _ = (stream as NetworkStream)?.Socket.RemoteEndPoint;
+            return stream;
+        }
+        catch (SocketException)
+        {
+            stream.Dispose();
+            throw;
+        }
+    }
 }

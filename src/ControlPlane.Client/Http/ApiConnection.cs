@@ -517,11 +517,6 @@ public sealed class ApiConnection : IDisposable
         {
             throw new HttpRequestException(HttpRequestError.ConnectionError, "the connection timed out", timedOut);
         }
-        catch (SocketException reset) when (reset.SocketErrorCode == SocketError.NotConnected)
-        {
-            // The handler reads the peer's address before it sends anything, and does not wrap that error.
-            throw new HttpRequestException(HttpRequestError.ConnectionError, "the connection was reset", reset);
-        }
     }
 
     private static bool IsConnectionFailure(HttpRequestException error) =>

@@ -44,6 +44,26 @@ public sealed class HttpTests
     }
 
     [Fact]
+    public async Task A_reset_right_after_connecting_is_a_connection_error()
+    {
+        using var server = PortGuard.Bind(new(IPAddress.Loopback, 0), SocketType.Stream);
+        server.Listen();
+        using var http = new HttpClient(HttpHandlers.Create(ClientTls.TrustingSystemRoots(), ProxyPolicy.Direct,
+            handler => handler.ConnectCallback = (context, token) => HttpHandlers.DialAsync(context, Reset, token)));
+
+        var error = await Assert.ThrowsAsync<HttpRequestException>(
+            () => http.GetAsync($"http://{server.LocalEndPoint}"));
+
+        Assert.Equal(HttpRequestError.ConnectionError, error.HttpRequestError);
+
+        void Reset(Socket client)
+        {
+            server.Accept().Close(timeout: 0);
+            Assert.True(client.Poll(TimeSpan.FromSeconds(30), SelectMode.SelectRead));
+        }
+    }
+
+    [Fact]
     public async Task A_taken_port_is_recognized_by_its_error_code()
     {
         using var other = PortGuard.Bind(new(IPAddress.Loopback, 0), SocketType.Stream);

@@ -26,15 +26,6 @@ public sealed class ApiConnectionTests
     }
 
     [Fact]
-    public async Task A_write_fails_over_from_a_server_that_resets_the_connection_before_the_request()
-    {
-        _servers.ResetAfterConnecting("a").Respond("b", HttpStatusCode.OK, "1");
-        using var connection = Connect("https://a,https://b");
-        await Post(connection);
-        Assert.Equal(["POST https://a/x", "POST https://b/x"], _servers.Requests);
-    }
-
-    [Fact]
     public async Task The_client_fails_over_to_a_discovered_server()
     {
         _servers.FailToConnect("a").Respond("b", HttpStatusCode.OK, "1");

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using System.Text;
 
 namespace ControlPlane.Tests.Client.Http;
@@ -38,9 +37,6 @@ internal sealed class FakeServers : HttpMessageHandler
 
     public FakeServers FailToConnect(string host) =>
         Enqueue(host, () => throw new HttpRequestException(HttpRequestError.ConnectionError, "connection refused"));
-
-    public FakeServers ResetAfterConnecting(string host) =>
-        Enqueue(host, () => throw new SocketException((int)SocketError.NotConnected));
 
     public FakeServers TimeOut(string host) => Enqueue(host, () => throw new OperationCanceledException());
 
