@@ -71,9 +71,15 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         if (PodsOf(claim, world).Any(pod => pod.IsBound && !IsStoppedOwner(pod, claim))) return false;
 
         // The reclaimer deletes only a volume that was Bound, so let a new one get there first.
-        var volume = world.Get<PersistentVolume>(null, claim.Spec.VolumeName ?? "");
+        if (string.IsNullOrEmpty(claim.Spec.VolumeName)) return !HasUnboundDirectory(claim, world);
+        var volume = world.Get<PersistentVolume>(null, claim.Spec.VolumeName);
         return volume?.Spec.ClaimRef?.Uid != claim.Metadata.Uid || volume.Status.Phase == VolumePhase.Bound;
     }
+
+    // Provisioning creates the volume, and names it in the claim with a second write.
+    private static bool HasUnboundDirectory(PersistentVolumeClaim claim, World world) =>
+        world.Get<PersistentVolume>(null, VolumeDocument.ProvisionedNameOf(claim)) is { LocalNode: not null } volume
+        && volume.Spec.ClaimRef?.Uid == claim.Metadata.Uid && VolumeFit.Matches(volume, claim);
 
     private static void Unprotect(Plan plan, PersistentVolumeClaim claim)
     {

@@ -17,8 +17,7 @@ public static class VolumeDocument
     /// <summary>Builds a volume backed by a directory on a node, pre-bound to the claim.</summary>
     public static JsonObject OfDirectory(PersistentVolumeClaim claim, StorageClass storageClass, string node)
     {
-        // Named after the claim's UID, so that provisioning is idempotent.
-        var name = $"pvc-{claim.Metadata.Uid}";
+        var name = ProvisionedNameOf(claim);
         return new JsonObject
         {
             ["apiVersion"] = "v1",
@@ -77,6 +76,9 @@ public static class VolumeDocument
     /// <summary>Returns a patch that sets a volume's capacity to its claim's request.</summary>
     public static JsonObject ExpandPatch(PersistentVolumeClaim claim) =>
         new() { ["spec"] = new JsonObject { ["capacity"] = SizeOf(claim) } };
+
+    /// <summary>Returns the name of a claim's new volume. It has the UID, so that provisioning is idempotent.</summary>
+    internal static string ProvisionedNameOf(PersistentVolumeClaim claim) => $"pvc-{claim.Metadata.Uid}";
 
     /// <summary>Returns whether an external provisioner created a volume, and so deletes it once released.</summary>
     internal static bool HasExternalDeleter(PersistentVolume volume) =>

@@ -1,6 +1,7 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Tests.Controllers.Scheduling;
 
@@ -51,6 +52,18 @@ public sealed class ReclaimTests : IAsyncDisposable
         _cluster.Delete("po/data");
         await DeleteAnotherAsync();
         _cluster.Patch(volume, "metadata: {annotations: {a: b}}");
+        await UntilAsync(volume, "Released, deleted");
+    }
+
+    [Fact]
+    public async Task A_volume_is_deleted_with_a_claim_that_did_not_name_it_yet()
+    {
+        _cluster.Api.Reject = (verb, key) =>
+            verb == "patch" && key.Resource == PersistentVolumeClaim.Resource ? ApiErrors.BadRequest("not yet") : null;
+        var volume = CreateLocalClaim("data");
+        await _cluster.UntilEventAsync("Successfully provisioned");
+        _cluster.Delete("pvc/data");
+        _cluster.Api.Reject = (_, _) => null;
         await UntilAsync(volume, "Released, deleted");
     }
 
@@ -106,15 +119,22 @@ public sealed class ReclaimTests : IAsyncDisposable
         Assert.Equal("Pending", StateOf("pvc/data"));
     }
 
-    private async Task<string> ProvisionAsync(string claim)
+    /// <summary>Returns the ID that the claim's volume will have.</summary>
+    private string CreateLocalClaim(string claim)
     {
         var uid = _cluster.Create($"pvc/{claim}", "metadata: {annotations: {volume.kubernetes.io/selected-node: a}}, "
             + $"spec: {{storageClassName: local, {Request}}}").Uid;
+        return $"pv/pvc-{uid}";
+    }
+
+    private async Task<string> ProvisionAsync(string claim)
+    {
+        var volume = CreateLocalClaim(claim);
         await UntilAsync($"pvc/{claim}", "Bound");
-        await UntilAsync($"pv/pvc-{uid}", "Bound");
+        await UntilAsync(volume, "Bound");
         var annotations = _cluster.Find($"pvc/{claim}").At("metadata", "annotations");
         Assert.Equal("yes", annotations.Text("pv.kubernetes.io/bind-completed"));
-        return $"pv/pvc-{uid}";
+        return volume;
     }
 
     // Shows that the controllers have processed what came before, and do delete a volume when they may.
