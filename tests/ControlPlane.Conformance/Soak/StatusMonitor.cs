@@ -15,6 +15,9 @@ internal sealed class StatusMonitor(Outlets outlets, Action<string> fail)
     // A new primary has its role a moment before it commits, so `status` may see the end of an outage this early.
     private static readonly TimeSpan LeadTime = TimeSpan.FromSeconds(3);
 
+    /// <summary>If set, only an outage of this subject counts.</summary>
+    public string? Subject { get; init; }
+
     /// <summary>How often <c>status</c> was compared during an outage.</summary>
     public int OutageSampleCount { get; private set; }
 
@@ -37,9 +40,12 @@ internal sealed class StatusMonitor(Outlets outlets, Action<string> fail)
     /// <summary>Requires that no outage stays open once visitors are served. Errors may, for recent crashes.</summary>
     public Task UntilNoOutageAsync() => Eventually.BecomesAsync(RunStatusAsync, status => !ReportsOutage(status));
 
+    public async Task<bool> ReportsOutageAsync() => ReportsOutage(await RunStatusAsync());
+
     // A command that fails does not claim that all is well.
-    private static bool ReportsOutage(Finished status) => status.ExitCode != 0
-        || JsonNode.Parse(status.Output).Items("items").Any(one => one.Text("severity") is "outage" or "unknown");
+    private bool ReportsOutage(Finished status) => status.ExitCode != 0 || JsonNode.Parse(status.Output).Items("items")
+        .Where(one => Subject is null || one.Text("subject") == Subject)
+        .Any(one => one.Text("severity") is "outage" or "unknown");
 
     private Task<Finished> RunStatusAsync() => outlets.RunAsync(null, null, "status", "-o=json");
 }

@@ -1,3 +1,5 @@
+using ControlPlane.Conformance.Monitoring;
+using ControlPlane.Conformance.Soak;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Visitors;
@@ -135,6 +137,30 @@ public sealed class WritingDrillTests(WritingApp app, ITestOutputHelper output)
         await JudgeAsync(
             victim, WriteSecondsMax, visits => HoldAsync(visits, CutAsync, victim, TimeSpan.FromSeconds(26)));
         Assert.NotEqual(victim, await app.UntilHealthyAsync());
+    }
+
+    // The primary stops its server, and restarts it once the partition has ended. Its pod stays ready.
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "failover-crashes")]
+    public async Task Status_reports_the_outage_of_a_primary_that_returns_from_a_short_partition()
+    {
+        await app.EnsureStartedAsync();
+        var victim = await app.UntilHealthyAsync();
+        await app.ConcentrateOnAsync(victim);
+        var witness = _cluster.Hosts.First(host => host != victim);
+        using var outlets = new Outlets(_cluster.Scratch.DirectoryPath, _cluster.KubeConfigOf(witness));
+        var status = new StatusMonitor(outlets, Assert.Fail) { Subject = "statefulset/orders-postgres" };
+        await JudgeAsync(victim, WriteSecondsMax, async visits =>
+        {
+            await CutAsync(victim, isCut: true);
+            await visits.BetweenAsync(visits.Now, visits.Now + TimeSpan.FromSeconds(7));
+            var isReported = await status.ReportsOutageAsync();
+            await CutAsync(victim, isCut: false);
+            await status.CompareAsync(visits, until: VisitorDrill.UntilAllPathsWorkAsync(visits));
+            Assert.True(isReported, "status did not name the database during the partition");
+        });
+        await status.UntilNoOutageAsync();
     }
 
     [SlowFact]

@@ -33,7 +33,7 @@ public sealed class DatabaseScriptTests
     }
 
     [Theory]
-    [InlineData("postgres", 5, "6298b0a55d94724f")]
+    [InlineData("postgres", 5, "11042ab758adc06c")]
     [InlineData("redis", 3, "73dd8a17de8687dc")]
     public void A_script_of_a_pod_template_changes_only_with_its_revision(string name, int revision, string hash)
     {

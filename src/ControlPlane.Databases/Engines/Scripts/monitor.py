@@ -16,11 +16,13 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from member_api import NAME, OTHERS, SCOPE, call_kubernetes, call_patroni
+from member_api import ERRORS, NAME, OTHERS, SCOPE, call_kubernetes, call_patroni
 
 # The first is for users. Through the second, members learn of each other also without the pod network.
 FAULT = "controlplane.dev/database-fault"
 VIEW = "controlplane.dev/database-view"
+ROLE = "controlplane.dev/database-role"
+UNREACHABLE_SECONDS = 2
 REPORT_SECONDS = 10
 RESIGN_SECONDS = 20
 # After a shared fault, a standby must not offer itself before the primary has noticed the end too.
@@ -136,6 +138,7 @@ class Monitor:
         self.without_standby = Observed()
         self.stalled_at = Observed()
         self.unreachable = {name: Observed() for name in OTHERS}
+        self.lost = set()
 
     def read_pods(self):
         pods = request("pods?labelSelector=controlplane.dev/database-scope%3D" + SCOPE)["items"]
@@ -214,8 +217,27 @@ class Monitor:
             connection.settimeout(1)
             return bool(address) and connection.connect_ex((address, 8008)) in (0, errno.ECONNREFUSED)
 
+    def is_server_running(self, name):
+        with suppress(*ERRORS):
+            return call_patroni("GET", "/health", host=self.address_of(name), timeout=5)[0] == 200
+        return False
+
+    # A primary that was cut off has stopped its server, so it is not back as soon as it is reachable.
     def check_peer(self, name):
-        self.unreachable[name].set(not self.reaches(name))
+        is_reachable = self.reaches(name)
+        self.unreachable[name].set(not is_reachable)
+        if self.unreachable[name].has_held(UNREACHABLE_SECONDS):
+            self.lost.add(name)
+        elif is_reachable and name in self.lost and self.is_server_running(name):
+            self.lost.remove(name)
+        if self.has_lost_primary():
+            # The report must end soon after a successor has the label.
+            self.read_pods()
+
+    # The primary cannot report this itself. Its pod stays ready and keeps its label meanwhile.
+    def has_lost_primary(self):
+        primaries = {name for name, pod in self.pods.items() if pod["metadata"]["labels"].get(ROLE) == "primary"}
+        return bool(primaries) and primaries <= self.lost
 
     def local_fault(self, seconds):
         if self.disk_error.has_held(seconds):
@@ -235,7 +257,10 @@ class Monitor:
             fault = "no standby streams from it"
         has_recovered = not fault and time.monotonic() >= self.recovered_at
         is_fit = has_recovered and self.has_room and self.status.get("state") == "running"
-        unreachable = [name for name in OTHERS if self.unreachable[name].has_held(2)]
+        # This does not make it unfit to succeed the primary.
+        if not fault and self.has_lost_primary():
+            fault = "the primary does not respond to it"
+        unreachable = [name for name in OTHERS if self.unreachable[name].has_held(UNREACHABLE_SECONDS)]
         annotations = {FAULT: fault, VIEW: json.dumps({"fit": is_fit, "unreachable": unreachable})}
         if annotations != self.published:
             # A request that times out may still be applied.
