@@ -24,6 +24,9 @@ internal sealed class EtcdConnection : IDisposable
     {
         Endpoint = endpoint;
         var handler = HttpHandlers.Create(SslOptionsOf(credentials ?? new([], null)), ProxyPolicy.FromEnvironment);
+
+        // Only without a callback does gRPC connect by itself, and report a timeout as a failure to connect.
+        handler.ConnectCallback = null;
         handler.ConnectTimeout = ConnectTimeout;
         handler.KeepAlivePingDelay = PingDelay;
         handler.KeepAlivePingTimeout = PingTimeout;
