@@ -16,12 +16,14 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from member_api import ERRORS, NAME, OTHERS, SCOPE, call_kubernetes, call_patroni
+from member_api import NAME, OTHERS, SCOPE, call_kubernetes, call_patroni
 
 # The first is for users. Through the second, members learn of each other also without the pod network.
 FAULT = "controlplane.dev/database-fault"
 VIEW = "controlplane.dev/database-view"
 ROLE = "controlplane.dev/database-role"
+SERVER_PORT = 5432
+PATRONI_PORT = 8008
 UNREACHABLE_SECONDS = 2
 REPORT_SECONDS = 10
 RESIGN_SECONDS = 20
@@ -211,24 +213,24 @@ class Monitor:
         return self.pods.get(name, {}).get("status", {}).get("podIP")
 
     # The peer's kernel responds, however busy its processes are.
-    def reaches(self, name):
+    def reaches(self, name, port=PATRONI_PORT):
         address = self.address_of(name)
         with socket.socket() as connection:
             connection.settimeout(1)
-            return bool(address) and connection.connect_ex((address, 8008)) in (0, errno.ECONNREFUSED)
+            return bool(address) and connection.connect_ex((address, port)) in (0, errno.ECONNREFUSED)
 
-    def is_server_running(self, name):
-        with suppress(*ERRORS):
-            return call_patroni("GET", "/health", host=self.address_of(name), timeout=5)[0] == 200
-        return False
+    def accepts_connections(self, name):
+        address = self.address_of(name)
+        command = ["pg_isready", "-q", "-h", address, "-U", "controlplane_member", "-t", "2"]
+        return bool(address) and subprocess.run(command).returncode == 0
 
     # A primary that was cut off has stopped its server, so it is not back as soon as it is reachable.
     def check_peer(self, name):
-        is_reachable = self.reaches(name)
-        self.unreachable[name].set(not is_reachable)
-        if self.unreachable[name].has_held(UNREACHABLE_SECONDS):
+        self.unreachable[name].set(not self.reaches(name))
+        # Commits continue if only Patroni's port is blocked.
+        if self.unreachable[name].has_held(UNREACHABLE_SECONDS) and not self.reaches(name, SERVER_PORT):
             self.lost.add(name)
-        elif is_reachable and name in self.lost and self.is_server_running(name):
+        elif name in self.lost and self.accepts_connections(name):
             self.lost.remove(name)
         if self.has_lost_primary():
             # The report must end soon after a successor has the label.
