@@ -55,7 +55,8 @@ public sealed class RevokeCommandTests : IDisposable
         for (var serial = 1; serial <= 10; serial++) await AdminAsync("keys", "revoke", "--serial", $"{serial}");
         var revoked = await AdminAsync("keys", "revoke", "--user", "ann");
 
-        Assert.Equal("", revoked.Error);
+        // A request that takes over a second prints its progress.
+        Assert.Equal("", revoked.Error.Replace("contacting the servers ...\n", ""));
         Assert.NotEqual(0, (await ListAsAnnAsync()).ExitCode);
     }
 
