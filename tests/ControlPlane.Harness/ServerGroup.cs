@@ -73,6 +73,12 @@ public sealed class ServerGroup : IAsyncDisposable
         return group;
     }
 
+    /// <summary>
+    /// For tests that assume one leader until they kill it. By default, a busy host can cause an election.
+    /// </summary>
+    public static Task<ServerGroup> StartWithSteadyLeaderAsync(Scratch scratch, int count) =>
+        StartAsync(scratch, count, flags: TestStore.IsEtcd ? [] : ["--election-timeout", "4s"]);
+
     public void Start(int index)
     {
         if (_etcd is not null)

@@ -24,7 +24,7 @@ public sealed class DatabaseSampleTests
         using var scratch = new Scratch();
         await using var scenario = new DatabaseScenario();
         var service = await scenario.StartServiceAsync();
-        await using var group = await ServerGroup.StartAsync(scratch, serverCount);
+        await using var group = await ServerGroup.StartWithSteadyLeaderAsync(scratch, serverCount);
         File.Copy(DatabaseScenario.Source, scratch["database.cs"]);
         await CommandAsync("plugin", "add", "database.cs", "--env", $"DATABASE_SERVICE={service}");
         await Eventually.BecomesAsync(

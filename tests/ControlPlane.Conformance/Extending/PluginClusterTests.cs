@@ -15,7 +15,7 @@ public sealed class PluginClusterTests : IDisposable
     [SlowFact]
     public async Task A_plugin_has_its_own_identity_and_admits_and_logs_through_every_server()
     {
-        await using var servers = await ServerGroup.StartAsync(_scratch, 3);
+        await using var servers = await ServerGroup.StartWithSteadyLeaderAsync(_scratch, 3);
         var leader = await servers.LeaderAsync();
         var follower = (leader + 1) % 3;
         _kubeconfig = servers.KubeConfig(follower);
