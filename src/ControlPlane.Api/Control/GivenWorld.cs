@@ -96,14 +96,6 @@ public sealed class GivenWorld : World, IKnownObjects
 
     public override string? CallResult(string key, string input) => _callResults.GetValueOrDefault((key, input));
 
-    /// <summary>The deprecated name of <c>CallResult</c>.</summary>
-    [Obsolete("Use CallResult.")]
-    public override string? Answer(string key, string input) => CallResult(key, input);
-
-    /// <summary>The deprecated name of <c>WithCallResult</c>.</summary>
-    [Obsolete("Use WithCallResult.")]
-    public GivenWorld Answering(string key, string input, string answer) => WithCallResult(key, input, answer);
-
     /// <inheritdoc/>
     public bool IsOwnedKind(ResourceDescriptor resource) => true;
 

@@ -133,38 +133,6 @@ public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interes
     public Interest WithOffers() => Owns<Framework>().Owns<Pod>()
         .Watches<Offer>(offer => [new(offer.Metadata.Namespace, offer.Spec.Framework)]);
 
-    /// <summary>The deprecated name of <c>For</c>.</summary>
-    [Obsolete("Use For.")]
-    public static Interest In<T>() where T : class, IResource<T> => For<T>();
-
-    /// <summary>The deprecated name of <c>For</c>.</summary>
-    [Obsolete("Use For.")]
-    public static Interest In<T>(Func<T, bool> concerns) where T : class, IResource<T> => For(concerns);
-
-    /// <summary>The deprecated name of <c>Owns</c>.</summary>
-    [Obsolete("Use Owns.")]
-    public Interest AndOwned<T>(TimeSpan? gatherTime = null) where T : class, IResource<T> => Owns<T>(gatherTime);
-
-    /// <summary>The deprecated name of <c>Watches</c>.</summary>
-    [Obsolete("Use Watches.")]
-    public Interest AndReads<T>(Func<T, IEnumerable<ObjectName>>? wakes = null, bool isCurrent = false)
-        where T : class, IResource<T> => Watches(wakes, isCurrent);
-
-    /// <summary>The deprecated name of <c>Watches</c>.</summary>
-    [Obsolete("Use Watches.")]
-    public Interest AndReads<T>(Func<T, World, IEnumerable<ObjectName>> wakes, TimeSpan? gatherTime = null)
-        where T : class, IResource<T> => Watches(wakes, gatherTime);
-
-    /// <summary>The deprecated name of <c>Watches</c>.</summary>
-    [Obsolete("Use Watches.")]
-    public Interest AndReads<T>(string name, Func<T, IEnumerable<ObjectName>> wakes) where T : class, IResource<T> =>
-        Watches(name, wakes);
-
-    /// <summary>The deprecated name of <c>WatchesDeletions</c>.</summary>
-    [Obsolete("Use WatchesDeletions.")]
-    public Interest WhenGone<T>(Func<T, World, IEnumerable<ObjectName>> wakes) where T : class, IResource<T> =>
-        WatchesDeletions(wakes);
-
     /// <summary>A watched kind and its event handlers.</summary>
     /// <param name="IsOwned">Whether a change enqueues the object's controller.</param>
     /// <param name="Wakes">Returns the keys to enqueue after a change. Optional.</param>

@@ -203,10 +203,6 @@ public sealed class Plan
         return expanded;
     }
 
-    /// <summary>The deprecated name of <c>Expand</c>.</summary>
-    [Obsolete("Use Expand.")]
-    public Plan Settle(IKnownObjects known) => Expand(known);
-
     /// <summary>
     /// Deletes an object only if its <c>resourceVersion</c> is unchanged. Use this if the decision depends on the
     /// object's content, such as its owner references.
@@ -327,15 +323,6 @@ public sealed class Plan
         if (ReconcileAfter is null || after < ReconcileAfter) ReconcileAfter = after;
         return this;
     }
-
-    /// <summary>The deprecated name of <c>RequeueAfter</c>.</summary>
-    [Obsolete("Use RequeueAfter.")]
-    public Plan ReconcileAgain(TimeSpan after) => RequeueAfter(after);
-
-    /// <summary>The deprecated name of <c>EventOnCreate</c>.</summary>
-    [Obsolete("Use EventOnCreate.")]
-    public static PlanStep.Event Announcement<T>(T about, string type, string reason, string message)
-        where T : class, IResource<T> => EventOnCreate(about, type, reason, message);
 
     internal void AddFailure(PlanFailure failure) => _failures.Add(failure);
 

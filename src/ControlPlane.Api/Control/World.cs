@@ -63,9 +63,7 @@ public abstract class World
     /// False while creates for this object are backing off because the server rejected the last one, for example over a
     /// quota. The plan should then omit creates so that its other steps, especially the status update, still run.
     /// </summary>
-#pragma warning disable CS0618 // A subclass may override only the deprecated name.
-    public bool MayCreate => CreateRefusal is null;
-#pragma warning restore CS0618
+    public bool MayCreate => CreateError is null;
 
     /// <summary>The error that caused creates for this object to back off, or null if creates are allowed.</summary>
     public virtual string? CreateError => null;
@@ -76,12 +74,4 @@ public abstract class World
     /// has succeeded, is omitted when its retry is due, or the spec or the leader has changed.
     /// </summary>
     public virtual string? RejectionOf(string group) => null;
-
-    /// <summary>The deprecated name of <c>CallResult</c>.</summary>
-    [Obsolete("Use CallResult.")]
-    public virtual string? Answer(string key, string input) => CallResult(key, input);
-
-    /// <summary>The deprecated name of <c>CreateError</c>.</summary>
-    [Obsolete("Use CreateError.")]
-    public virtual string? CreateRefusal => CreateError;
 }

@@ -28,10 +28,6 @@ public sealed class ResourceAttribute(string apiVersion, string plural) : Attrib
     /// definition and waits until the kind is served. The record needs only the fields that the plug-in uses.
     /// </summary>
     public bool IsExternal { get; init; }
-
-    /// <summary>The deprecated name of <c>IsClusterScoped</c>.</summary>
-    [Obsolete("Use IsClusterScoped.")]
-    public bool IsClusterWide { get => IsClusterScoped; init => IsClusterScoped = value; }
 }
 
 /// <summary>Shows a spec or status field as a column in <c>kubectl get</c>.</summary>

@@ -14,8 +14,6 @@ namespace ControlPlane.Api.Rules;
 /// </summary>
 public class KindRules
 {
-    private const string UseObjectValidation = "Use ObjectValidation.Validate, which runs all checks of a write.";
-
     private static readonly KindRules Plain = new();
     private static readonly KindRules PlainWithStatus = new(hasStatus: true);
 
@@ -147,32 +145,6 @@ public class KindRules
     {
     }
 
-    /// <summary>Validates everything except metadata and status.</summary>
-    [Obsolete(UseObjectValidation)]
-    public virtual void Validate(JsonObject document, FieldErrors errors) =>
-        CheckWithTypes(ObjectCheck.Of(document, errors));
-
-    /// <summary>Validates the rules that apply only on create.</summary>
-    [Obsolete(UseObjectValidation)]
-    public virtual void ValidateCreate(JsonObject document, FieldErrors errors) =>
-        CheckCreate(ObjectCheck.Of(document, errors));
-
-    /// <summary>Validates the status.</summary>
-    [Obsolete(UseObjectValidation)]
-    public virtual void ValidateStatus(JsonObject document, FieldErrors errors) =>
-        CheckStatus(ObjectCheck.Of(document, errors));
-
-    /// <summary>Validates immutable fields and allowed transitions.</summary>
-    [Obsolete(UseObjectValidation)]
-    public virtual void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors) =>
-        CheckUpdate(ObjectCheck.Of(updated, errors), existing, subresource);
-
-    /// <summary>Validates a custom object against its definition.</summary>
-    [Obsolete(UseObjectValidation)]
-    public virtual void ValidateDefined(JsonObject document, JsonObject? existing, FieldErrors errors) =>
-        CheckDefined(ObjectCheck.Of(document, errors), existing);
-
     /// <summary>Adds warnings for fields that are accepted but have no effect.</summary>
     public virtual void Warn(JsonObject document, ICollection<string> warnings) =>
         TypeWarnings?.Invoke(document, warnings);
@@ -193,30 +165,6 @@ public class KindRules
     /// Whether objects are rewritten periodically as heartbeats. Such writes are batched into shared log entries.
     /// </summary>
     public virtual bool IsRenewed => false;
-
-    /// <summary>The LimitRange constraints that apply to the kind.</summary>
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public virtual LimitedAmounts Limited => LimitedAmounts.None;
-
-    /// <summary>Whether the server allocates a cluster IP and node ports for each object.</summary>
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public virtual bool HasOwnAddress => false;
-
-    /// <summary>Whether the server allocates a pod CIDR for each object.</summary>
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public virtual bool HasPodRange => false;
-
-    /// <summary>
-    /// Whether the status holds the namespace's quota usage, which the server updates on every write.
-    /// </summary>
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public virtual bool CountsItsNamespace => false;
-
-    /// <summary>
-    /// Whether each object claims unique names for a kind. The server resolves conflicts on every write.
-    /// </summary>
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public virtual bool NamesKinds => false;
 
     /// <summary>Whether a delete returns the object instead of a <c>Status</c>.</summary>
     public virtual bool IsDeletionAnsweredWithObject => false;

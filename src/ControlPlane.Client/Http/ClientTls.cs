@@ -34,10 +34,6 @@ public static class ClientTls
     /// </summary>
     public static SslClientAuthenticationOptions TrustingSystemRoots() => Trusting([]);
 
-    /// <summary>The deprecated name of <c>TrustingSystemRoots</c>.</summary>
-    [Obsolete("Use TrustingSystemRoots.")]
-    public static SslClientAuthenticationOptions TrustingMachineRoots() => TrustingSystemRoots();
-
     /// <summary>
     /// Returns options that skip server verification, for callers that do not need it or verify the server another way.
     /// </summary>

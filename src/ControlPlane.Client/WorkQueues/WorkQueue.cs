@@ -133,10 +133,6 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         lock (_lock) _failures.Remove(key);
     }
 
-    /// <summary>The deprecated name of <c>DequeueAsync</c>.</summary>
-    [Obsolete("Use DequeueAsync.")]
-    public ValueTask<TKey> TakeAsync(CancellationToken cancellationToken) => DequeueAsync(cancellationToken);
-
     /// <summary>Waits for a key and dequeues it.</summary>
     /// <exception cref="ChannelClosedException">The queue is completed and empty.</exception>
     public async ValueTask<TKey> DequeueAsync(CancellationToken cancellationToken)

@@ -92,12 +92,12 @@ internal static class PluginPackage
 
         // Build in a temporary directory and rename it, so that no other process sees a partial package.
         var temporary = Path.Combine(packages, id, $".{Environment.ProcessId}");
-        Directory.CreateDirectory(Path.Combine(temporary, "lib", "net10.0"));
+        Directory.CreateDirectory(Path.Combine(temporary, "lib", "net11.0"));
         Directory.CreateDirectory(Path.Combine(temporary, "build"));
         foreach (var part in Parts())
         {
             using var from = Open(part);
-            using var to = File.Create(Path.Combine(temporary, "lib", "net10.0", part[Prefix.Length..]));
+            using var to = File.Create(Path.Combine(temporary, "lib", "net11.0", part[Prefix.Length..]));
             from.CopyTo(to);
         }
 

@@ -150,28 +150,6 @@ public sealed class PluginClusterTests : IDisposable
     [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "plugins")]
-    public async Task A_project_that_targets_NET_10_passes_its_test_and_runs()
-    {
-        await using var servers = await ServerGroup.StartAsync(_scratch, 1);
-        _kubeconfig = servers.KubeConfig(0);
-        await RunAsync("plugin", "new", "web-page", "--project");
-        foreach (var path in Directory.GetFiles(_scratch["web-page"], "*.csproj", SearchOption.AllDirectories))
-        {
-            var project = await File.ReadAllTextAsync(path);
-            Assert.Contains("net11.0", project);
-            await File.WriteAllTextAsync(path, project.Replace("net11.0", "net10.0"));
-        }
-
-        var tested = await BinaryProcess.RunAsync("dotnet", _scratch["web-page"], null, ["test"]);
-        Assert.True(tested.ExitCode == 0 && tested.Output.Contains("succeeded: 1"), tested.ToString());
-
-        await RunAsync("plugin", "add", "web-page");
-        await PrintsAsync("WebPage installed", "plugin", "logs", "web-page");
-    }
-
-    [SlowFact]
-    [Trait("Suite", "Long")]
-    [Trait("Part", "plugins")]
     public async Task A_new_framework_passes_its_test_and_renders_every_frame_through_offers()
     {
         await using var servers = await ServerGroup.StartAsync(_scratch, 1);

@@ -47,7 +47,7 @@ public sealed class PluginTemplateTests
                 "ControlPlane.Api.dll", "ControlPlane.Client.dll", "ControlPlane.Controllers.Runtime.dll",
                 "ControlPlane.Platform.dll", "ControlPlane.Plugin.dll", "SharpYaml.dll", "YamlDotNet.dll",
             ],
-            Directory.GetFiles(Path.Combine(directory, "lib", "net10.0"), "*.dll").Select(Path.GetFileName).Order());
+            Directory.GetFiles(Path.Combine(directory, "lib", "net11.0"), "*.dll").Select(Path.GetFileName).Order());
         var specification = Path.Combine(directory, "controlplane.plugin.nuspec");
         File.WriteAllText(specification, "mine");
         PluginPackage.Unpack(scratch.DirectoryPath);
@@ -69,7 +69,7 @@ public sealed class PluginTemplateTests
             () => PluginPackage.Unpack(scratch.DirectoryPath), default, TaskCreationOptions.LongRunning,
             TaskScheduler.Default)));
         Assert.All(Directory.GetDirectories(scratch["controlplane.plugin"]),
-            version => Assert.True(File.Exists(Path.Combine(version, "lib", "net10.0", "ControlPlane.Api.dll"))));
+            version => Assert.True(File.Exists(Path.Combine(version, "lib", "net11.0", "ControlPlane.Api.dll"))));
     }
 
     [Fact]

@@ -13,9 +13,6 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
 {
     private const string Approval = "api-approved.kubernetes.io";
 
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public override bool NamesKinds => true;
-
     public override void Default(JsonObject document)
     {
         var spec = document.ObjectOrNew("spec");

@@ -10,11 +10,6 @@ public static class NameClaims
 {
     private static readonly string[] Single = ["plural", "singular", "kind", "listKind"];
 
-    /// <summary>The deprecated name of <c>UpdateStatus</c>.</summary>
-    [Obsolete("Use UpdateStatus.")]
-    public static void Settle(JsonObject definition, IEnumerable<JsonObject> others, DateTimeOffset now) =>
-        UpdateStatus(definition, others, now);
-
     /// <summary>Updates a definition's accepted names, conditions and stored versions.</summary>
     /// <param name="others">The other definitions in the group.</param>
     public static void UpdateStatus(JsonObject definition, IEnumerable<JsonObject> others, DateTimeOffset now)

@@ -11,9 +11,6 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
 {
     private const string NotReady = "node.kubernetes.io/not-ready";
 
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public override bool HasPodRange => true;
-
     public override ImmutableArray<string> SelectableFields => ["spec.unschedulable"];
 
     public override string SelectableField(JsonObject document, string path)

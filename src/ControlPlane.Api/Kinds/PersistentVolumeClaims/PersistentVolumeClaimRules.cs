@@ -13,9 +13,6 @@ namespace ControlPlane.Api.Kinds.PersistentVolumeClaims;
 
 internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
 {
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public override LimitedAmounts Limited => LimitedAmounts.Storage;
-
     public override void Default(JsonObject document)
     {
         var spec = document.ObjectOrNew("spec");

@@ -30,14 +30,6 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     /// <summary>The status message of a volume whose agent has neither its directory nor a record of it.</summary>
     internal const string OnOtherHost = "another host has taken the name of its node, and has never had its directory";
 
-    /// <summary>The deprecated name of <c>DirectoryFinalizer</c>.</summary>
-    [Obsolete("Use DirectoryFinalizer.")]
-    public const string FolderFinalizer = DirectoryFinalizer;
-
-    /// <summary>The deprecated name of <c>DirectoryRemoved</c>.</summary>
-    [Obsolete("Use DirectoryRemoved.")]
-    public const string FolderRemoved = DirectoryRemoved;
-
     /// <summary>The CSI volume attribute that names the node with the volume's directory.</summary>
     public const string NodeAttribute = "node";
     public const string NodeField = "spec.csi.volumeAttributes.node";
@@ -78,11 +70,6 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     public bool IsReservedForOtherThan(ObjectMeta claim) => Spec.ClaimRef is { } owner
         && (owner.Name != claim.Name || owner.Namespace != claim.Namespace
             || (owner.Uid is { Length: > 0 } uid && uid != claim.Uid));
-
-    /// <summary>The deprecated name of <c>LocalNode</c>.</summary>
-    [Obsolete("Use LocalNode.")]
-    [JsonIgnore]
-    public string? FolderNode => LocalNode;
 }
 
 public sealed record VolumeSpec

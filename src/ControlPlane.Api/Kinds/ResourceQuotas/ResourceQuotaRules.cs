@@ -16,9 +16,6 @@ internal sealed class ResourceQuotaRules() : KindRules(hasStatus: true)
         "Terminating", "NotTerminating", "BestEffort", "NotBestEffort", "PriorityClass", "CrossNamespacePodAffinity",
     ];
 
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public override bool CountsItsNamespace => true;
-
     internal override void Check(ObjectCheck document)
     {
         var spec = document.ChildOrEmpty("spec");

@@ -13,9 +13,6 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
 
     public override bool IsCreatedByPut => true;
 
-    [Obsolete("The server's admission plug-ins select their own kinds.")]
-    public override bool HasOwnAddress => true;
-
     public override ImmutableArray<string> SelectableFields => ["spec.clusterIP", "spec.type"];
 
     public override void Default(JsonObject document)
