@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Runtime.InteropServices;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Runtimes.Processes;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent;
 
@@ -33,15 +34,10 @@ public static class Rootless
 
         // Test a mount too: AppArmor can allow the namespace but deny mounts in it.
         string[] trialArguments = [.. UnshareOptions, Shim.Shell, "-c", "mount -t tmpfs trial /tmp"];
-        var start = new ProcessStartInfo(unshare, trialArguments) { RedirectStandardError = true };
-        using (var trial = Process.Start(start))
+        var trial = Launcher.Run(new ProcessStartInfo(unshare, trialArguments));
+        if (trial.ExitCode != 0)
         {
-            var error = trial!.StandardError.ReadToEnd().Split('\n')[0];
-            trial.WaitForExit();
-            if (trial.ExitCode != 0)
-            {
-                return $"this host does not allow user namespaces ({error}). {RemedyFor(ReadSysctl)}";
-            }
+            return $"this host does not allow user namespaces ({trial.Error.Split('\n')[0]}). {RemedyFor(ReadSysctl)}";
         }
 
         var arguments = File.ReadAllText("/proc/self/cmdline").Split('\0')[1..^1];

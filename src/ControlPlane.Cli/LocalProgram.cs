@@ -15,18 +15,11 @@ internal static class LocalProgram
     public static async Task<string> RunAsync(
         ProcessStartInfo start, string failure, string missing, CancellationToken cancellationToken)
     {
-        start.RedirectStandardOutput = true;
-        start.RedirectStandardError = true;
         try
         {
-            using var process = Process.Start(start)!;
-            await using var kill = cancellationToken.Register(() => process.Kill(entireProcessTree: true));
-            var errors = process.StandardError.ReadToEndAsync(cancellationToken);
-            var output = await process.StandardOutput.ReadToEndAsync(cancellationToken);
-            await process.WaitForExitAsync(cancellationToken);
-            cancellationToken.ThrowIfCancellationRequested();
-            if (process.ExitCode == 0) return output;
-            var report = $"{output.Trim()}\n{(await errors).Trim()}".Trim();
+            var (exitCode, output, error) = await Launcher.RunAsync(start, cancellationToken);
+            if (exitCode == 0) return output;
+            var report = $"{output.Trim()}\n{error.Trim()}".Trim();
             throw new UserException($"{failure}:", report.ReplaceLineEndings("\n").Split('\n'));
         }
         catch (Win32Exception)

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using ControlPlane.Images.Layers;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Images;
 
@@ -107,12 +108,12 @@ internal static class ArchiveInput
     {
         try
         {
-            return Process.Start(new ProcessStartInfo(tool, ["--decompress", "--stdout"])
+            return Launcher.Start(new ProcessStartInfo(tool, ["--decompress", "--stdout"])
             {
                 RedirectStandardInput = true,
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
-            })!;
+            });
         }
         catch (Win32Exception missing)
         {

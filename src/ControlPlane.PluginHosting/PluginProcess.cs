@@ -131,20 +131,11 @@ internal sealed class PluginProcess(
         start.Environment["DOTNET_GCHeapHardLimit"] = HeapLimitBytes.ToString("x");
         // Disable crash dumps of the plug-in's memory.
         start.Environment["DOTNET_DbgEnableMiniDump"] = "0";
-        using var process = new Process { StartInfo = start };
+        using var process = StartOrNull();
+        if (process is null) return -1;
+        OomScore.Unprotect(process.Id);
         process.OutputDataReceived += (_, line) => OnOutput(line.Data);
         process.ErrorDataReceived += (_, line) => OnOutput(line.Data);
-        try
-        {
-            process.Start();
-        }
-        catch (Win32Exception rejected)
-        {
-            _lastLine = rejected.Message;
-            return -1;
-        }
-
-        OomScore.Unprotect(process.Id);
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
         try
@@ -156,6 +147,19 @@ internal sealed class PluginProcess(
         {
             await StopAsync(process);
             return 0;
+        }
+    }
+
+    private Process? StartOrNull()
+    {
+        try
+        {
+            return Launcher.Start(start);
+        }
+        catch (Win32Exception rejected)
+        {
+            _lastLine = rejected.Message;
+            return null;
         }
     }
 

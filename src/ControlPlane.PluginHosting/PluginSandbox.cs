@@ -223,7 +223,7 @@ internal sealed class PluginSandbox : IAsyncDisposable
     }
 
     private static string Locate(string program) =>
-        SystemPath.Split(':').Select(directory => Path.Combine(directory, program)).FirstOrDefault(File.Exists)
+        Launcher.Find(program, SystemPath.Split(':'))
         ?? throw new IOException($"{program} is needed to run a plug-in as another user; install util-linux");
 
     private static async Task RequireAsync(string[] command)
@@ -236,15 +236,9 @@ internal sealed class PluginSandbox : IAsyncDisposable
     {
         try
         {
-            var start = new ProcessStartInfo(command[0], command[1..])
-            {
-                RedirectStandardError = true,
-                WorkingDirectory = "/",
-            };
-            using var process = Process.Start(start)!;
-            var error = await process.StandardError.ReadToEndAsync();
-            await process.WaitForExitAsync();
-            return process.ExitCode == 0 ? null : error.Trim();
+            var start = new ProcessStartInfo(command[0], command[1..]) { WorkingDirectory = "/" };
+            var result = await Launcher.RunAsync(start, CancellationToken.None);
+            return result.ExitCode == 0 ? null : result.Error.Trim();
         }
         catch (Win32Exception failure)
         {

@@ -59,9 +59,7 @@ internal sealed class DockerfileBuild(DeployRequest request, string tag, Termina
                 : throw new InputException($"{BuilderVariable} is \"{chosen}\"; it must be buildah, podman or docker");
         }
 
-        var directories = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
-        var suffix = OperatingSystem.IsWindows() ? ".exe" : "";
-        return Builders.FirstOrDefault(name => directories.Any(one => File.Exists(Path.Combine(one, name + suffix))))
+        return Builders.FirstOrDefault(name => Launcher.Find(name) is not null)
             ?? throw new UserException("a Dockerfile is built with buildah, podman or docker, and none is on the "
                 + "PATH; install one, or deploy a prebuilt image with --image");
     }

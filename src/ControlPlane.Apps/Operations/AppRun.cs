@@ -8,6 +8,7 @@ using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
+using ControlPlane.Platform;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Apps.Operations;
@@ -116,10 +117,7 @@ internal static class AppRun
     private static string Stty(params string[] arguments)
     {
         var start = new ProcessStartInfo("/bin/sh", ["-c", "stty \"$@\" </dev/tty", "sh", .. arguments]);
-        start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
-        using var stty = Process.Start(start)!;
-        var result = stty.StandardOutput.ReadToEnd().Trim();
-        stty.WaitForExit();
-        return result;
+        start.RedirectStandardInput = true;
+        return Launcher.Run(start).Output.Trim();
     }
 }

@@ -9,7 +9,7 @@ namespace ControlPlane.Client.Configuration;
 /// A program on the user's host that prints a credential: kubectl's exec plug-in, or Docker's credential helper. Its
 /// standard error is the user's, because it may show a login URL.
 /// </summary>
-/// <param name="Command">A path, or a name to look up in <c>PATH</c>.</param>
+/// <param name="Command">An absolute path, or a name to look up in <c>PATH</c>.</param>
 internal sealed record CredentialProgram(string Command, IReadOnlyList<string> Arguments)
 {
     private const int OutputBytesMax = 1 << 20;
@@ -54,7 +54,8 @@ internal sealed record CredentialProgram(string Command, IReadOnlyList<string> A
 
     private Process Start()
     {
-        var path = Locate() ?? throw new FileNotFoundException($"{Command} was not found");
+        var path = Launcher.Find(Command, allowsBatchFiles: true)
+            ?? throw new FileNotFoundException($"{Command} was not found");
         var start = new ProcessStartInfo(path, Arguments)
         {
             RedirectStandardInput = Input is not null,
@@ -63,22 +64,11 @@ internal sealed record CredentialProgram(string Command, IReadOnlyList<string> A
         foreach (var (name, value) in Variables) start.Environment[name] = value;
         try
         {
-            return Process.Start(start)!;
+            return Launcher.Start(start);
         }
         catch (Win32Exception rejected)
         {
             throw new IOException(rejected.Message, rejected);
         }
-    }
-
-    // Process.Start would prefer a file in the working directory, which may be a stranger's repository.
-    private string? Locate()
-    {
-        string[] suffixes = OperatingSystem.IsWindows() ? [".exe", ".cmd", ".bat", ""] : [""];
-        var directories = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator);
-        var places = Path.IsPathRooted(Command)
-            ? [Command]
-            : directories.Where(Path.IsPathFullyQualified).Select(directory => Path.Combine(directory, Command));
-        return places.SelectMany(place => suffixes.Select(suffix => place + suffix)).FirstOrDefault(File.Exists);
     }
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
+using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
 using ControlPlane.PluginLoader;
 
@@ -44,8 +45,9 @@ internal static class PluginRunCommand
         var directory = Directory.CreateTempSubdirectory("controlplane-plugin-");
         try
         {
-            using var process = Process.Start(
-                EmbeddedLoader.Unpack(directory.FullName), ["plugin", "run", file, "--", .. arguments]);
+            var loader = EmbeddedLoader.Unpack(directory.FullName);
+            var start = new ProcessStartInfo(loader, ["plugin", "run", file, "--", .. arguments]);
+            using var process = Launcher.Start(start);
             await using var kill = cancellationToken.Register(process.Kill);
             await process.WaitForExitAsync(CancellationToken.None);
             return process.ExitCode;

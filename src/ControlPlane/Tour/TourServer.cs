@@ -17,7 +17,7 @@ internal sealed class TourServer : IAsyncDisposable
     public TourServer(string name, IEnumerable<string> flags, TextWriter log)
     {
         Name = name;
-        _process = new() { StartInfo = StartInfoOf(["server", "--name", name, .. flags]) };
+        _process = Launcher.Start(StartInfoOf(["server", "--name", name, .. flags]));
         _process.ErrorDataReceived += (_, line) =>
         {
             if (line.Data is null) return;
@@ -33,7 +33,6 @@ internal sealed class TourServer : IAsyncDisposable
             if (lastMark == DashboardMark) DashboardLink = line.Data[DashboardMark.Length..];
             _ready.TrySetResult();
         };
-        _process.Start();
         _process.BeginOutputReadLine();
         _process.BeginErrorReadLine();
     }

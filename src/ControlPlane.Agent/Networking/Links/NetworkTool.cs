@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Networking.Links;
 
@@ -24,7 +25,7 @@ internal static class NetworkTool
         start.Environment.Remove("LOG_LEVEL");
         try
         {
-            using var process = Process.Start(start)!;
+            using var process = Launcher.Start(start);
             process.StandardInput.Write(input);
             process.StandardInput.Close();
             if (!process.WaitForExit(Timeout))

@@ -3,6 +3,7 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 
@@ -111,10 +112,7 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
     {
         if (Native.EffectiveUserId() != 0 || Shim.UnsharePath is not { } unshare) return false;
         string[] arguments = ["--mount", Shim.Shell, "-c", "mount --rbind / /"];
-        var start = new ProcessStartInfo(unshare, arguments) { RedirectStandardError = true };
-        using var trial = Process.Start(start);
-        trial?.WaitForExit();
-        return trial?.ExitCode == 0;
+        return Launcher.Run(new ProcessStartInfo(unshare, arguments)).ExitCode == 0;
     }
 
     private static bool IsBelow(string path, string directory) => MountTable.Contains(directory, path);

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Wire;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Volumes.External;
 
@@ -38,18 +39,15 @@ internal sealed class NfsMounter(MountJournal journal, TimeProvider time) : IMou
         Directory.CreateDirectory(target);
         using var timeout = new CancellationTokenSource(MountTimeout, time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
-        using var mount = Process.Start(new ProcessStartInfo("mount", arguments) { RedirectStandardError = true })!;
         try
         {
-            var error = await mount.StandardError.ReadToEndAsync(limit.Token);
-            await mount.WaitForExitAsync(limit.Token);
+            var (_, _, error) = await Launcher.RunAsync(new ProcessStartInfo("mount", arguments), limit.Token);
             if (MountPaths.IsMounted(target)) return true;
             var remedy = File.Exists("/sbin/mount.nfs") ? "check the export" : "install mount.nfs on the node";
             throw new IOException($"mount {arguments[^2]}: {error.ReplaceLineEndings(" ").Trim()}; {remedy}");
         }
         catch (OperationCanceledException)
         {
-            mount.Kill(entireProcessTree: true);
             cancellationToken.ThrowIfCancellationRequested();
             throw new IOException($"mount {arguments[^2]} timed out; check that the node can reach the server");
         }

@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.ComponentModel;
-using System.Diagnostics;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
 using ControlPlane.Platform;
@@ -39,25 +37,9 @@ internal static class DashboardCommand
                     + $"its port: ssh -L {link.Port}:127.0.0.1:{link.Port} {server.Host}");
             }
 
-            if (parsed.GetValue(open)) Open(link);
+            if (parsed.GetValue(open)) Launcher.OpenInBrowser(link);
             return ExitCode.Success;
         });
         return command;
-    }
-
-    private static void Open(Uri link)
-    {
-        // The shell would also start a program, and the link comes from the server.
-        if (link.Scheme is not ("http" or "https")) throw new UserException("the link is not an HTTP URL");
-        try
-        {
-            using var browser = Process.Start(OperatingSystem.IsWindows()
-                ? new ProcessStartInfo(link.AbsoluteUri) { UseShellExecute = true }
-                : new ProcessStartInfo(OperatingSystem.IsMacOS() ? "open" : "xdg-open", [link.AbsoluteUri]));
-        }
-        catch (Win32Exception missing)
-        {
-            throw new UserException($"cannot open a browser ({missing.Message}); open the link manually");
-        }
     }
 }

@@ -55,9 +55,8 @@ internal static class Systemctl
 
     private static Task<string> ReadAsync(string[] arguments, CancellationToken cancellationToken)
     {
-        // Unlike env, Process.Start would also search the working directory.
-        var start = new ProcessStartInfo("/usr/bin/env", ["systemctl", .. arguments]);
+        var start = new ProcessStartInfo("systemctl", arguments);
         var failure = $"systemctl {string.Join(' ', arguments)} failed; fix that and run this again";
-        return LocalProgram.RunAsync(start, failure, "/usr/bin/env is missing", cancellationToken);
+        return LocalProgram.RunAsync(start, failure, "there is no \"systemctl\" on the PATH", cancellationToken);
     }
 }

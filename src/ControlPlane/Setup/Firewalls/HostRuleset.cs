@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using ControlPlane.Cli;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Setup.Firewalls;
@@ -32,15 +31,8 @@ internal static class HostRuleset
 
     private static async Task<string?> RunAsync(string[] command, CancellationToken stop)
     {
-        var start = new ProcessStartInfo("/usr/bin/env", command);
-        start.Environment["PATH"] = $"/usr/sbin:/sbin:{Environment.GetEnvironmentVariable("PATH") ?? "/usr/bin"}";
-        try
-        {
-            return await LocalProgram.RunAsync(start, command[0], command[0], stop);
-        }
-        catch (UserException)
-        {
-            return null;
-        }
+        if (Launcher.Find(command[0], ["/usr/sbin", "/sbin", .. Launcher.SearchPath]) is not { } tool) return null;
+        var result = await Launcher.RunAsync(new ProcessStartInfo(tool, command[1..]), stop);
+        return result.ExitCode == 0 ? result.Output : null;
     }
 }
