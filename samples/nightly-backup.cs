@@ -1,4 +1,4 @@
-#:package ControlPlane.Plugin@0.2.0
+#:package ControlPlane.Plugin@0
 #:property PublishAot=false
 #:property NuGetAudit=false
 

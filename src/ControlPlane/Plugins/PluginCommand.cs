@@ -115,7 +115,7 @@ internal static class PluginCommand
         command.SetAction(async (_, cancellationToken) =>
         {
             await PluginPackage.UnpackAsync(cancellationToken);
-            terminal.Out.WriteLine($"{PluginPackage.Id} {PluginPackage.Version} is installed");
+            terminal.Out.WriteLine($"{PluginPackage.Id} {Product.Version} is installed");
             return ExitCode.Success;
         });
         return command;

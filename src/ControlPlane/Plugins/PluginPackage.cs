@@ -16,20 +16,21 @@ internal static class PluginPackage
 {
     public const string Id = "ControlPlane.Plugin";
 
+    /// <summary>
+    /// NuGet requires a version, so plug-ins name this constant. It stands for the installed binary's package.
+    /// </summary>
+    public const string Version = "0";
+
+    /// <summary><see cref="Version"/> as NuGet normalizes it.</summary>
+    public const string DirectoryName = "0.0.0";
+
     private const string Prefix = "plugin/";
+    private const string MetadataFile = ".nupkg.metadata";
 
     private static readonly TimeSpan LockTimeout = TimeSpan.FromMinutes(1);
 
-    // A plug-in's source pins the version that it was written for. The API is additive, so this package satisfies them
-    // all.
-    private static readonly ImmutableArray<string> EarlierVersions =
-    [
-        "0.1.0", "0.2.0", "0.3.0-dev", "0.3.0", "0.4.0-dev", "0.4.0", "0.5.0-dev", "0.5.0", "0.6.0-dev", "0.6.0",
-        "0.7.0-dev", "0.7.0",
-    ];
-
-    /// <summary>The version to use in <c>#:package</c>.</summary>
-    public static string Version => Product.Version;
+    // The samples and `plugin new` used to name these. Their assemblies are hard links to the package's.
+    private static readonly ImmutableArray<string> Aliases = ["0.2.0", "0.7.0-dev", "0.7.0"];
 
     /// <summary>Unpacks the package into the local .NET SDK's global packages directory.</summary>
     /// <exception cref="UserException">No SDK is installed.</exception>
@@ -40,21 +41,21 @@ internal static class PluginPackage
     /// <param name="packages">NuGet's global packages directory.</param>
     internal static void Unpack(string packages)
     {
-        var hash = Hash();
-        var missing = EarlierVersions.Union([Version]).Where(version => !IsUnpacked(packages, version, hash));
+        var root = Path.Combine(packages, Id.ToLowerInvariant());
+        var metadata = new JsonObject { ["version"] = 2, ["contentHash"] = Hash(), ["source"] = null }.ToJsonString();
+        var missing = Aliases.Prepend(DirectoryName).Where(version => !IsUnpacked(root, version, metadata));
         if (!missing.Any()) return;
 
         // Another command may unpack them while this one waits, so the query runs again.
-        using var exclusive = WaitForLock(Path.Combine(packages, Id.ToLowerInvariant()));
-        foreach (var version in missing) Unpack(packages, version, hash);
+        using var exclusive = WaitForLock(root);
+        foreach (var version in missing) Unpack(root, version, metadata);
     }
 
-    private static bool IsUnpacked(string packages, string version, string hash)
+    private static bool IsUnpacked(string root, string version, string metadata)
     {
-        var id = Id.ToLowerInvariant();
         try
         {
-            return File.ReadAllText(Path.Combine(packages, id, version, HashFileOf(version))) == hash;
+            return File.ReadAllText(Path.Combine(root, version, MetadataFile)) == metadata;
         }
         catch (IOException)
         {
@@ -85,38 +86,40 @@ internal static class PluginPackage
         }
     }
 
-    private static void Unpack(string packages, string version, string hash)
+    // There is no .nupkg.sha512 file. While that exists, a restore keeps a project's list of the package's files,
+    // which is wrong once another binary has replaced them.
+    private static void Unpack(string root, string version, string metadata)
     {
-        var id = Id.ToLowerInvariant();
-        var directory = Path.Combine(packages, id, version);
+        var directory = Path.Combine(root, version);
 
         // Build in a temporary directory and rename it, so that no other process sees a partial package.
-        var temporary = Path.Combine(packages, id, $".{Environment.ProcessId}");
+        var temporary = Path.Combine(root, ".new");
+        if (Directory.Exists(temporary)) Directory.Delete(temporary, recursive: true);
         Directory.CreateDirectory(Path.Combine(temporary, "lib", "net11.0"));
         Directory.CreateDirectory(Path.Combine(temporary, "build"));
         foreach (var part in Parts())
         {
+            var file = Path.Combine("lib", "net11.0", part[Prefix.Length..]);
+            var path = Path.Combine(temporary, file);
+            var original = Path.Combine(root, DirectoryName, file);
+            if (version != DirectoryName && HardLinks.TryCreate(original, path)) continue;
             using var from = Open(part);
-            using var to = File.Create(Path.Combine(temporary, "lib", "net11.0", part[Prefix.Length..]));
+            using var to = File.Create(path);
             from.CopyTo(to);
         }
 
         File.WriteAllText(Path.Combine(temporary, "build", $"{Id}.props"), Props());
-        File.WriteAllText(Path.Combine(temporary, $"{id}.nuspec"), Nuspec(version));
-        File.WriteAllText(Path.Combine(temporary, HashFileOf(version)), hash);
-        var metadata = new JsonObject { ["version"] = 2, ["contentHash"] = hash, ["source"] = null };
-        File.WriteAllText(Path.Combine(temporary, ".nupkg.metadata"), metadata.ToJsonString());
+        File.WriteAllText(Path.Combine(temporary, $"{Id.ToLowerInvariant()}.nuspec"), Nuspec(version));
+        File.WriteAllText(Path.Combine(temporary, MetadataFile), metadata);
         if (Directory.Exists(directory))
         {
-            // The hash goes first, so that the remains of an interrupted deletion do not count as unpacked.
-            File.Delete(Path.Combine(directory, HashFileOf(version)));
+            // This file goes first, so that the remains of an interrupted deletion do not count as unpacked.
+            File.Delete(Path.Combine(directory, MetadataFile));
             Directory.Delete(directory, recursive: true);
         }
 
         Directory.Move(temporary, directory);
     }
-
-    private static string HashFileOf(string version) => $"{Id.ToLowerInvariant()}.{version}.nupkg.sha512";
 
     private static async Task<string> PackagesDirectoryAsync(CancellationToken cancellationToken)
     {
@@ -136,7 +139,7 @@ internal static class PluginPackage
     private static string Hash()
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA512);
-        hash.AppendData(Encoding.UTF8.GetBytes(Props() + Nuspec(Version)));
+        hash.AppendData(Encoding.UTF8.GetBytes(Props() + Nuspec(DirectoryName)));
         foreach (var part in Parts())
         {
             using var stream = Open(part);

@@ -40,7 +40,7 @@ internal static class PluginProject
           </PropertyGroup>
           <!-- The package is inside the controlplane binary, so a fresh clone unpacks it before the restore. -->
           <Target Name="UnpackPluginPackage" BeforeTargets="CollectPackageReferences"
-                  Condition="!Exists('$(PluginCache)/{PluginPackage.Id.ToLowerInvariant()}/{PluginPackage.Version}')">
+                  Condition="!Exists('$(PluginCache)/controlplane.plugin/{PluginPackage.DirectoryName}')">
             <Exec Command="controlplane plugin unpack" ContinueOnError="true" />
           </Target>
         """;

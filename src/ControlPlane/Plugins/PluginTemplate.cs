@@ -39,9 +39,7 @@ internal sealed partial record PluginTemplate(string Name, string Kind, string P
         using var stream = typeof(PluginTemplate).Assembly
             .GetManifestResourceStream(IsFramework ? "framework.cs" : "website.cs")!;
         using var reader = new StreamReader(stream);
-        // The sample's first line is its own #:package directive.
-        reader.ReadLine();
-        return $"#:package {PluginPackage.Id}@{PluginPackage.Version}\n" + reader.ReadToEnd()
+        return reader.ReadToEnd()
             .Replace("websites", Plural, StringComparison.Ordinal)
             .Replace("Websites", Reconciler, StringComparison.Ordinal)
             .Replace("website", Name, StringComparison.Ordinal)

@@ -1,4 +1,4 @@
-#:package ControlPlane.Plugin@0.2.0
+#:package ControlPlane.Plugin@0.7.0-dev
 #:property PublishAot=false
 #:property NuGetAudit=false
 

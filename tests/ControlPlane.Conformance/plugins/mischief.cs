@@ -1,4 +1,4 @@
-#:package ControlPlane.Plugin@0.1.0
+#:package ControlPlane.Plugin@0.7.0
 #:property PublishAot=false
 #:property NuGetAudit=false
 

@@ -18,7 +18,7 @@ public sealed class PluginTemplateTests
         var template = PluginTemplate.For(name);
         Assert.Equal((kind, plural), (template.Kind, template.Plural));
         var text = template.Render();
-        Assert.StartsWith($"#:package ControlPlane.Plugin@{PluginPackage.Version}\n", text);
+        Assert.StartsWith("#:package ControlPlane.Plugin@0\n", text);
         Assert.Contains(
             $"[Resource(\"example.dev/v1\", \"{plural}\")]\npublic sealed record {kind} : Custom<{kind}, ", text);
     }
@@ -41,7 +41,7 @@ public sealed class PluginTemplateTests
     {
         using var scratch = new Scratch();
         PluginPackage.Unpack(scratch.DirectoryPath);
-        var directory = Path.Combine(scratch.DirectoryPath, "controlplane.plugin", PluginPackage.Version);
+        var directory = Path.Combine(scratch.DirectoryPath, "controlplane.plugin", PluginPackage.DirectoryName);
         Assert.Equal(
             [
                 "ControlPlane.Api.dll", "ControlPlane.Client.dll", "ControlPlane.Controllers.Runtime.dll",
@@ -52,13 +52,22 @@ public sealed class PluginTemplateTests
         File.WriteAllText(specification, "mine");
         PluginPackage.Unpack(scratch.DirectoryPath);
         Assert.Equal("mine", File.ReadAllText(specification));
-        File.WriteAllText(Directory.GetFiles(directory, "*.sha512").Single(), "of another build");
+        File.WriteAllText(Path.Combine(directory, ".nupkg.metadata"), "of another build");
         PluginPackage.Unpack(scratch.DirectoryPath);
         Assert.Contains("<id>ControlPlane.Plugin</id>", File.ReadAllText(specification));
-        Assert.Equal(
-            ["0.1.0", "0.2.0", "0.3.0", "0.3.0-dev", "0.4.0", "0.4.0-dev", "0.5.0", "0.5.0-dev", "0.6.0", "0.6.0-dev",
-                "0.7.0", "0.7.0-dev"],
-            Directory.GetDirectories(Path.GetDirectoryName(directory)!).Select(Path.GetFileName).Order());
+    }
+
+    [Fact]
+    public void The_versions_that_existing_plug_ins_name_share_the_packages_files()
+    {
+        using var scratch = new Scratch();
+        PluginPackage.Unpack(scratch.DirectoryPath);
+        var versions = Directory.GetDirectories(scratch["controlplane.plugin"]);
+        Assert.Equal(["0.0.0", "0.2.0", "0.7.0", "0.7.0-dev"], versions.Select(Path.GetFileName).Order());
+
+        const string Assembly = "lib/net11.0/ControlPlane.Api.dll";
+        File.WriteAllText(scratch[$"controlplane.plugin/0.0.0/{Assembly}"], "changed");
+        Assert.All(versions, version => Assert.Equal("changed", File.ReadAllText(Path.Combine(version, Assembly))));
     }
 
     [Fact]
@@ -78,7 +87,7 @@ public sealed class PluginTemplateTests
         using var scratch = new Scratch();
         PluginPackage.Unpack(scratch.DirectoryPath);
         var props = File.ReadAllText(
-            scratch[$"controlplane.plugin/{PluginPackage.Version}/build/ControlPlane.Plugin.props"]);
+            scratch[$"controlplane.plugin/{PluginPackage.DirectoryName}/build/ControlPlane.Plugin.props"]);
         var kinds = typeof(IResource).Assembly.GetExportedTypes()
             .Where(type => type.GetInterfaces().Contains(typeof(IResource))).ToList();
         Assert.NotEmpty(kinds);
