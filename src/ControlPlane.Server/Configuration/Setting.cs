@@ -11,10 +11,7 @@ namespace ControlPlane.Server.Configuration;
 /// <param name="Help">One or two sentences. The help appends <see cref="Default"/>.</param>
 internal abstract record Setting(string Name, string Placeholder, string Help)
 {
-    /// <summary>
-    /// Whether the value is a secret. Its flag is deprecated and hidden, because every local user can read a command
-    /// line.
-    /// </summary>
+    /// <summary>Whether the value is a secret. It has no flag, as every local user can read a command line.</summary>
     public bool IsSecret { get; init; }
 
     /// <summary>The default as a user would type it, or null for none.</summary>

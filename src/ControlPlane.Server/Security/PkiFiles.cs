@@ -108,6 +108,7 @@ internal sealed class PkiFiles(string directory)
         AtomicFile.WriteSecret(PathOf(name + ".crt"), issued.CertificatePem + '\n');
     }
 
+    // An existing directory may have a link to the join token, whose target can be gone.
     public Dictionary<string, byte[]> ReadAll() => new DirectoryInfo(directory).EnumerateFiles()
         .Where(file => file.Name != "join-token" && file.Extension != ".new")
         .ToDictionary(file => file.Name, file => File.ReadAllBytes(file.FullName));

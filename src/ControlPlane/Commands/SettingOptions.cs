@@ -10,16 +10,15 @@ namespace ControlPlane.Commands;
 /// <summary>Connects a <see cref="SettingTable"/> to the command line, the environment and a config file.</summary>
 internal static class SettingOptions
 {
-    /// <summary>Adds a flag for each setting to a command.</summary>
+    /// <summary>Adds a flag for each setting that is not a secret.</summary>
     public static void AddFlagsTo(this SettingTable table, Command command, bool hasConfigFile = true)
     {
-        foreach (var row in table.Rows)
+        foreach (var row in table.Rows.Where(row => !row.IsSecret))
         {
             command.Add(new Option<string?>(row.Flag)
             {
                 Description = row.Help,
                 HelpName = row.Placeholder,
-                Hidden = row.IsSecret,
                 Arity = row is Setting<bool> ? ArgumentArity.ZeroOrOne : ArgumentArity.ExactlyOne,
                 DefaultValueFactory = row.Default is null ? null : _ => row.Default,
             });

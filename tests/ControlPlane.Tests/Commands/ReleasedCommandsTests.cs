@@ -4,7 +4,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Commands;
 
-/// <summary>Commands and flags may be added or deprecated, but a released one is never removed.</summary>
+/// <summary>Removing a released command or flag breaks scripts, and needs an upgrade step.</summary>
 public sealed class ReleasedCommandsTests
 {
     private const string ListPath = "tests/ControlPlane.Tests/Commands/released-commands.txt";
@@ -14,7 +14,7 @@ public sealed class ReleasedCommandsTests
     {
         var root = CommandTree.Create(new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null));
         var released = Repository.Read(ListPath).Split('\n', StringSplitOptions.RemoveEmptyEntries);
-        Assert.Contains("controlplane agent --token", released);
+        Assert.Contains("controlplane agent --token-file", released);
         var current = Paths(root, "controlplane").Distinct().Order(StringComparer.Ordinal).ToList();
         Assert.Empty(released.Except(current));
         if (Environment.GetEnvironmentVariable("RECORD_RELEASE") == "1")

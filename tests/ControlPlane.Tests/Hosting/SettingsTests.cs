@@ -55,12 +55,13 @@ public sealed class SettingsTests
     }
 
     [Fact]
-    public void The_flag_of_a_secret_works_but_is_hidden()
+    public void A_secret_comes_from_its_variable_and_has_no_flag()
     {
         var command = new Command("agent");
         AgentFlags.Table.AddFlagsTo(command);
-        Assert.True(command.Options.Single(option => option.Name == AgentFlags.Token.Flag).Hidden);
-        Assert.Equal("secret", Read(AgentFlags.Table, "--token", "secret")[AgentFlags.Token]);
+        Assert.DoesNotContain(command.Options, option => option.Name == AgentFlags.Token.Flag);
+        var given = AgentFlags.Table.Read(command.Parse([]), row => row.Variable == "CONTROLPLANE_TOKEN" ? "a" : null);
+        Assert.Equal("a", given[AgentFlags.Token]);
         Assert.Contains(command.Options, option => option.Name == AgentFlags.TokenFile.Flag);
     }
 

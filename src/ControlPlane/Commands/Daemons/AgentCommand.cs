@@ -40,12 +40,6 @@ internal static class AgentCommand
             var given = AgentFlags.Table.Read(result).Validate();
             var log = LogSettings.Open(terminal.Error.Unescaped, "agent", given);
             using var traces = TraceExport.Start("controlplane-agent", log);
-            if (result.GetResult(AgentFlags.Token.Flag) is not null)
-            {
-                log.LogWarning("--token is deprecated, because every local user can read a command line. Use "
-                    + "--token-file or CONTROLPLANE_TOKEN");
-            }
-
             var directory = Path.GetFullPath(given.Get(AgentFlags.Data));
             using var taken = AgentDirectoryLock.Acquire(directory);
             var name = given.Find(AgentFlags.Name);

@@ -68,8 +68,6 @@ internal static class InitCommand
         var (token, expires) = identity.Nodes.IssueJoinToken(TokenLifetime);
         var tokenFile = Path.Combine(directory, "join-token");
         AtomicFile.WriteSecret(tokenFile, token + "\n");
-        // Scripts written for version 0.1 read the token from this path.
-        File.CreateSymbolicLink(Path.Combine(directory, "pki", "join-token"), Path.Combine("..", "join-token"));
         output.WriteLine($"Join token: {Path.GetFullPath(tokenFile)} lets agents join until {expires:yyyy-MM-dd HH:mm} "
             + "UTC; later: controlplane token create");
         output.WriteLine("Start each server on a copy of the directory: controlplane server --help");
