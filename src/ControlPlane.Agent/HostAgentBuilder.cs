@@ -122,10 +122,9 @@ internal sealed class HostAgentBuilder(
         var volumes = components.Add(new ExternalVolumes(_data, storage, context, tasks));
 
         var devices = new DeviceInventory(_data, tasks, _time);
-        var registrar = components.Add(
-            new DeviceRegistrar(kubelet.DevicePlugins, devices, _client, name, journal, tasks, _time));
+        components.Add(new DeviceRegistrar(kubelet.DevicePlugins, devices, _client, name, journal, tasks, _time));
         components.Add(new PluginWatcher(kubelet.PluginsRegistry, [volumes.Drivers, devices], journal, tasks, _time));
-        return new(kubelet, servers, info, journal, sources, network, logs, exporter, volumes, devices, registrar);
+        return new(kubelet, servers, info, journal, sources, network, logs, exporter, volumes, devices);
     }
 
     private PodRunner AddPodRunner(
@@ -170,11 +169,11 @@ internal sealed class HostAgentBuilder(
         runner.OnCommitted += recorder.Observe;
         components.Add(new ProxyHistoryCopier(history, runner, _data, tasks));
         var evictions = new EvictionManager(
-            runner, runtime, meter, retention, _data, options.FreeMinBytes, _client, tasks, _time, _logger);
+            runner, runtime, meter, retention, _data, options.FreeMinBytes, tasks, _time, _logger);
 
         // After the recorder, which loads the history that the first forecast reads.
         var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, _data, host.Info.Capacity(),
-            options.UsageInterval, options.FreeMinBytes.Memory, () => evictions.Settings, tasks, _time, _logger));
+            options.UsageInterval, options.FreeMinBytes.Memory, tasks, _time, _logger));
         runner.OnOomKill = reclaim.JudgeOomKill;
         components.Add(new RevocableReporter(_client, name, reclaim.ReadOffer, tasks, _time, _logger));
         components.Add(evictions);
@@ -264,7 +263,7 @@ internal sealed class HostAgentBuilder(
         NodeInterface[] interfaces =
         [
             NodeInterface.Csi(host.Kubelet.Root),
-            NodeInterface.Devices(host.Kubelet.Root) with { MissingFeature = () => host.Registrar.MissingFeature },
+            NodeInterface.Devices(host.Kubelet.Root),
             NodeInterface.Logs(host.Logs?.Root),
         ];
         return new(_data, host.Sources, interfaces, host.Journal, host.Volumes)
@@ -342,5 +341,5 @@ internal sealed class HostAgentBuilder(
     private sealed record HostServices(
         KubeletDirectory Kubelet, KnownServers Servers, HostInfoSource Info, PodEventRecorder Journal,
         CachingSourceReader Sources, HostNetworking Network, LogDirectory? Logs, LogExporter? LogExporter,
-        ExternalVolumes Volumes, DeviceInventory Devices, DeviceRegistrar Registrar);
+        ExternalVolumes Volumes, DeviceInventory Devices);
 }

@@ -31,22 +31,6 @@ internal static class ResourceClientExtensions
         this IResourceClient client, CancellationToken cancellationToken) =>
         ClusterSettings.Of(await client.FindAsync<ConfigMap>(ClusterFeature.Key, cancellationToken));
 
-    /// <summary>Reads a feature's switch.</summary>
-    public static async Task<bool> IsEnabledAsync(
-        this IResourceClient client, ClusterFeature feature, CancellationToken cancellationToken)
-    {
-        try
-        {
-            var settings = await client.GetSettingsAsync(cancellationToken);
-            return settings.IsEnabled(feature);
-        }
-        catch (ApiException denied) when (denied.Status.Code == 403)
-        {
-            // Servers of older releases return 403 to agents.
-            return false;
-        }
-    }
-
     /// <summary>Gets an object, or returns null if it does not exist.</summary>
     public static Task<ResourceObject?> FindAsync(
         this IResourceClient client, ResourceKey key, CancellationToken cancellationToken) =>

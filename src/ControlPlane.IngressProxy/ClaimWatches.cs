@@ -13,7 +13,7 @@ internal sealed class ClaimWatches
 {
     private readonly Informer _ingresses, _classes, _features, _namespaces, _records;
     private volatile bool _isStale = true;
-    private IngressClaims _claims = IngressClaims.ByAge([]);
+    private IngressClaims _claims = IngressClaims.None;
 
     public ClaimWatches(InformerGroup group)
     {
@@ -30,8 +30,6 @@ internal sealed class ClaimWatches
 
     public List<IngressClassView> Classes => _classes.Views<IngressClassView>();
 
-    public ClusterSettings Settings => _features.Settings();
-
     /// <summary>Recomputed only after a change, which is much rarer than one of endpoints.</summary>
     public IngressClaims Claims
     {
@@ -39,9 +37,8 @@ internal sealed class ClaimWatches
         {
             if (!_isStale) return _claims;
             _isStale = false;
-            var settings = Settings;
-            _claims = IngressClaims.Of(BuiltInIngress.Select(_ingresses.Views<IngressView>(), Classes, settings),
-                settings, _namespaces.Views<Namespace>(), _records.Views<Lease>());
+            var served = BuiltInIngress.Select(_ingresses.Views<IngressView>(), Classes, _features.Settings());
+            _claims = IngressClaims.Of(served, _namespaces.Views<Namespace>(), _records.Views<Lease>());
 
             // Only the leader knows which Secrets are missing. One that exists takes precedence in the handshake.
             AcmeHosts = AcmeSettings.Of(Classes) is null ? []
@@ -52,16 +49,4 @@ internal sealed class ClaimWatches
 
     /// <summary>As of the last read of <see cref="Claims"/>.</summary>
     public List<AcmeHost> AcmeHosts { get; private set; } = [];
-
-    /// <summary>Waits for the first lists.</summary>
-    /// <param name="forbidden">
-    /// Completes if the server denies the feature switches, as one does that has no tenant isolation.
-    /// </param>
-    public async Task WhenSynced(Task forbidden, CancellationToken cancellationToken)
-    {
-        Task All(params Informer[] informers) =>
-            Task.WhenAll(informers.Select(one => one.WhenSynced(cancellationToken)));
-        await All(_ingresses, _classes);
-        await await Task.WhenAny(All(_features, _namespaces, _records), forbidden);
-    }
 }

@@ -42,7 +42,7 @@ internal sealed class IngressForwarder : IDisposable
     }
 
     /// <summary>The current routing table. Requests in flight are not affected when it is replaced.</summary>
-    public IngressRoutes Routes { get; set; } = new(IngressClaims.ByAge([]), [], []);
+    public IngressRoutes Routes { get; set; } = new(IngressClaims.None, [], []);
 
     public ForwardedHeaders Forwarded { get; set; } = new([], []);
 

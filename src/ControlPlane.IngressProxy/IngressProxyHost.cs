@@ -5,8 +5,6 @@ using System.Net.Sockets;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
@@ -124,25 +122,19 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         using var connection = new ApiConnection(_pod.ConfigTrusting(authorities));
         connection.LearnServers(_servers ?? []);
         var client = new HttpResourceClient(connection);
-        var forbidden = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var group = new InformerGroup(client, _time)
         {
             OnInterrupted = (resource, error) =>
-            {
-                var isForbidden = error is ApiException { Status.Code: 403 };
-                if (isForbidden && resource == ConfigMap.Resource) forbidden.TrySetResult();
-                _logger.LogWarning("watch of {Resource} interrupted: {Reason}", resource.Plural, error.Message);
-            },
+                _logger.LogWarning("watch of {Resource} interrupted: {Reason}", resource.Plural, error.Message),
         };
         var services = group.Watch(Service.Resource);
         var slices = group.Watch(EndpointSlice.Resource);
         var node = group.Watch(new ResourceKey(Node.Resource, null, _pod.NodeName));
         var peers = group.Watch(Node.Resource, new(null, FloatingAddress.CandidateSelector), isRelevant: _ => false);
         var servers = group.Watch(new ResourceKey(Endpoints.Resource, "default", "kubernetes"));
-        var synced = group.WhenSynced(cancellationToken);
         var ingresses = new ClaimWatches(group);
         var secrets = new Dictionary<ObjectName, Informer>();
-        await Task.WhenAll(synced, ingresses.WhenSynced(forbidden.Task, cancellationToken))
+        await group.WhenSynced(cancellationToken)
             .WaitAsync(_servers is null ? FirstSyncTimeout : Timeout.InfiniteTimeSpan, _time, cancellationToken);
         var returning = Task.FromResult(false);
         while (ProxyPod.ReadAuthorities() == authorities)
@@ -158,7 +150,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
             if (await group.WaitAsync(RetryInterval, cancellationToken))
             {
                 connection.LearnServers(_servers = ServersIn(servers));
-                _forwarder.Forwarded = ForwardedHeaders.Of(ingresses.Classes, ingresses.Settings);
+                _forwarder.Forwarded = ForwardedHeaders.Of(ingresses.Classes);
                 _forwarder.Routes = new(ingresses.Claims, services.Views<Service>(), slices.Views<EndpointSlice>());
                 _acme.SetHosts(ingresses.AcmeHosts);
                 await SyncSecretsAsync(group, secrets);

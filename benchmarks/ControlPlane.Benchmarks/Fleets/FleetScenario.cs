@@ -20,7 +20,7 @@ internal sealed class FleetScenario(ServerGroup servers, Fleet fleet, ApiConnect
     // The number of Deployments that may roll out at the same time.
     private const int RolloutCountMax = 200;
 
-    // An agent's ordinary watches: pods, volumes, NetworkPolicies and the feature switches.
+    // An agent's ordinary watches: pods, volumes, NetworkPolicies and the cluster's settings.
     private const int WatchesPerNode = 4;
 
     private int _deploymentCount;

@@ -36,7 +36,7 @@ internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds,
     public async Task<bool> RunAsync()
     {
         await using var node = cluster.StartNode("node", limitMebibytes: 4096);
-        await SwitchAsync("false");
+        await AllowBorrowingAsync("false");
         await cluster.StartServiceAsync(
             node, $$"""{"cpu":"{{ServiceMilli}}m"}""", "nginx", "-e", "stderr", "-c", "/nginx.conf");
         await Task.Delay(TimeSpan.FromSeconds(1));
@@ -45,13 +45,13 @@ internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds,
         await LoadAsync(LowLoad, 8);
         Console.WriteLine("reclaim  load  service CPU  borrowers  batch work/s     p50 ms   p99 ms");
         var lowOff = await MeasureAsync(node, "off", LowLoad);
-        await SwitchAsync("true");
+        await AllowBorrowingAsync("true");
         await LoadUntilAsync(cluster.UntilAsync(node, "pods borrow", pods => pods.Exists(ReclaimCluster.IsBorrowing)));
         var lowOn = await MeasureAsync(node, "on", LowLoad);
 
         // The jumps come last, because the node remembers the peak and stops lending.
         var fullOn = await MeasureAsync(node, "on", 1);
-        await SwitchAsync("false");
+        await AllowBorrowingAsync("false");
         await LoadUntilAsync(
             cluster.UntilAsync(node, "none borrows", pods => !pods.Exists(ReclaimCluster.IsBorrowing)));
         var fullOff = await MeasureAsync(node, "off", 1);
@@ -62,9 +62,8 @@ internal sealed class CpuScenario(ReclaimCluster cluster, int port, int seconds,
         return work >= 2 && low <= 1.25 && full <= 1.25;
     }
 
-    private Task SwitchAsync(string value) => cluster.Api.PatchAsync(
-        "/api/v1/namespaces/kube-system/configmaps/controlplane-features",
-        $$"""{"data":{"reclaim":"{{value}}"} }""", default);
+    private Task AllowBorrowingAsync(string value) => cluster.Api.PatchAsync(
+        "/apis/controlplane.dev/v1/queues/batch", $$"""{"spec":{"revocable":{{value}} } }""", default);
 
     private async Task LoadUntilAsync(Task done)
     {

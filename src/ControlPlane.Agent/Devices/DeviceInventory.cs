@@ -56,9 +56,6 @@ internal sealed partial class DeviceInventory : IPluginHandler
 
     public string Type => "DevicePlugin";
 
-    /// <summary>Whether the cluster's feature switch has been seen on.</summary>
-    public bool IsEnabled { get; set; }
-
     /// <summary>The IDs of the devices that count as unhealthy, whatever their plug-in reports.</summary>
     public IReadOnlyList<string> Withdrawn { get; set; } = [];
 
@@ -70,7 +67,6 @@ internal sealed partial class DeviceInventory : IPluginHandler
 
     public async Task RegisterAsync(PluginInfo plugin, CancellationToken cancellationToken)
     {
-        if (!IsEnabled) throw new IOException("run `controlplane feature enable device-plugins`");
         if (!plugin.Versions.Contains(Version))
         {
             throw new IOException($"the version \"{string.Join(',', plugin.Versions)}\" is unsupported; use {Version}");

@@ -4,7 +4,6 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Client;
 using ControlPlane.Platform;
@@ -23,15 +22,11 @@ internal sealed class DeviceRegistrar(
 {
     private const string WithdrawnAnnotation = "controlplane.dev/withdrawn-devices";
 
-    private static readonly TimeSpan FeatureInterval = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan ConnectInterval = TimeSpan.FromMilliseconds(50);
 
     private JsonObject _reported = [];
-    private bool _isDisabled;
-
-    public string? MissingFeature => _isDisabled ? ClusterFeature.DevicePlugins.Name : null;
 
     public void OnNodeChanged(Node current) => inventory.Withdrawn =
         current.Metadata.Annotations?.GetValueOrDefault(WithdrawnAnnotation)?.Split(',', StringSplitOptions.TrimEntries)
@@ -67,13 +62,6 @@ internal sealed class DeviceRegistrar(
 
     private async Task ListenAsync(CancellationToken stopping)
     {
-        while (_isDisabled = !await client.IsEnabledAsync(ClusterFeature.DevicePlugins, stopping))
-        {
-            await Task.Delay(FeatureInterval, time, stopping);
-        }
-
-        inventory.IsEnabled = true;
-
         // A plug-in registers again when its own socket is deleted, or when ours is created.
         foreach (var path in Directory.GetFiles(directory))
         {

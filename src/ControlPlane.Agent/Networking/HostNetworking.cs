@@ -14,7 +14,6 @@ using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
@@ -48,7 +47,7 @@ internal sealed class HostNetworking(
     private readonly NetworkCache _cache = new(data);
     private volatile ClusterRanges _cluster = new NetworkCache(data).Ranges;
     private ImmutableArray<DnatRule> _loadBalancers = [.. new NetworkCache(data).LoadBalancers];
-    private NetworkGuards _guards = new NetworkCache(data).Guards;
+    private volatile bool _confinesNodePorts = new NetworkCache(data).ConfinesNodePorts;
     private IPAddress? _floatingAddress;
     private DnatRule? _floatingApi;
     private bool _isRestored;
@@ -118,7 +117,6 @@ internal sealed class HostNetworking(
     /// <summary>Adopts the tunnel of an earlier agent, which needs its guard even if no pod is left.</summary>
     public void Start()
     {
-        SetGuards(_guards);
         ApplyClusterPods();
         if (!NodeTunnel.Exists || _cache.Nodes is not { } nodes || _networks.UnsupportedReason is not null) return;
 
@@ -138,9 +136,9 @@ internal sealed class HostNetworking(
     public async Task<TunnelReport> ProbeAsync(CancellationToken cancellationToken) =>
         await TunnelProbe.RunAsync(_tunnel, cancellationToken) with { DroppedSenders = Senders.Dropped };
 
-    public PeerMonitor NewPeerMonitor(Func<ClusterSettings> settings)
+    public PeerMonitor NewPeerMonitor()
     {
-        var orphans = new OrphanedConnections(settings, () => _rules.Wanted, _tunnel.PeerOf,
+        var orphans = new OrphanedConnections(() => _rules.Wanted, _tunnel.PeerOf,
             address => _byPodUid.Values.FirstOrDefault(network => network.Address.Equals(address)), time, logger);
         return new PeerMonitor(new TunnelTraffic(_tunnel, _rules, time), orphans, time, logger);
     }
@@ -153,14 +151,14 @@ internal sealed class HostNetworking(
     public void SyncFirewall() => _firewall.Open(recheck: true);
 
     /// <summary>Updates the DNS records and DNAT rules for Services.</summary>
-    /// <param name="guards">Null if the cluster's switches are not known yet, to keep the last known.</param>
+    /// <param name="confinesNodePorts">See <see cref="NetworkCache.ConfinesNodePorts"/>.</param>
     /// <returns>The Services that exceed a budget.</returns>
     /// <exception cref="NetlinkException">The update failed and the rules are unchanged.</exception>
     public List<NetworkWarning<Service>> SetServices(IReadOnlyList<Service> services,
-        IReadOnlyList<EndpointSlice> slices, NetworkGuards? guards, Action<Service, Exception> onFailure)
+        IReadOnlyList<EndpointSlice> slices, bool confinesNodePorts, Action<Service, Exception> onFailure)
     {
-        var table = TableOf(services, slices, guards ?? _guards, onFailure);
-        if (guards is { } known) SetGuards(known);
+        if (confinesNodePorts != _confinesNodePorts) _cache.ConfinesNodePorts = _confinesNodePorts = confinesNodePorts;
+        var table = TableOf(services, slices, onFailure);
 
         // Rules before DNS: a connection opened before its rule exists never reaches the Service.
         if (_range is { } range) _rules.Set("services", range, table.Rules);
@@ -238,17 +236,6 @@ internal sealed class HostNetworking(
         }
     }
 
-    /// <summary>Applies the restrictions that the cluster's switches select, as read from the API.</summary>
-    /// <exception cref="NetlinkException">The update failed. A repeated call tries again.</exception>
-    public void SetGuards(NetworkGuards guards)
-    {
-        lock (_starting)
-        {
-            if (guards != _guards) _cache.Guards = _guards = guards;
-            _rules.SetGuards(guards);
-        }
-    }
-
     /// <summary>Records the pod CIDR from this host's Node object.</summary>
     public void OnNodeChanged(Node node)
     {
@@ -276,12 +263,13 @@ internal sealed class HostNetworking(
             return Connect(pod, container, network, PodNetworks.LinkOf(directory), isFirst);
         }
 
-        if (_networks.UnsupportedReason is null && _guards.RequiresPodRange)
+        if (_networks.UnsupportedReason is null)
         {
             throw new PodSandboxException($"this node has no spec.podCIDR; {ClusterRanges.ExhaustedRemedy}");
         }
 
-        _warning = $"Pods share the host's network, so their ports can conflict. {Reason(_networks.UnsupportedReason)}";
+        _warning = "Pods share the host's network, so their ports can conflict. "
+            + $"The agent cannot create network namespaces: {_networks.UnsupportedReason}.";
         if (isFirst) journal.RecordEvent(pod, container, "Warning", "NetworkMissing", _warning);
         return null;
     }
@@ -415,14 +403,13 @@ internal sealed class HostNetworking(
         {
             if (_isRestored) return;
             _isRestored = true;
-            _rules.SetGuards(_guards);
             ApplyClusterPods();
             try
             {
                 if (_cache is { Services: { } services, Slices: { } slices })
                 {
                     // Ignore invalid Services here. They are logged once the API is available.
-                    var table = TableOf(services, slices, _guards, (_, _) => { });
+                    var table = TableOf(services, slices, (_, _) => { });
                     _resolver.Set(table.Zone);
                     _rules.Adopt("services", range, table.Rules);
                 }
@@ -440,7 +427,6 @@ internal sealed class HostNetworking(
     // Its own namespace may take the port, as a chart does whose DaemonSet has both a hostPort and a LoadBalancer.
     private void RequireFreeHostPorts(Pod pod, IPAddress address)
     {
-        if (!_guards.KeepsBalancerPorts) return;
         foreach (var wanted in DnatRule.ForHostPorts(pod, address))
         {
             var isServed = _loadBalancers.Any(rule => (rule.Protocol, rule.Port) == (wanted.Protocol, wanted.Port)
@@ -452,8 +438,8 @@ internal sealed class HostNetworking(
     }
 
     private ServiceTable TableOf(IReadOnlyList<Service> services, IReadOnlyList<EndpointSlice> slices,
-        NetworkGuards guards, Action<Service, Exception> onFailure) =>
-        ServiceTable.Of(services, slices, name, Budgets, onFailure, guards.ConfinesNodePorts ? NodeAddress : null);
+        Action<Service, Exception> onFailure) =>
+        ServiceTable.Of(services, slices, name, Budgets, onFailure, _confinesNodePorts ? NodeAddress : null);
 
     private void ApplyLoadBalancers(IPNetwork range)
     {
@@ -555,10 +541,6 @@ internal sealed class HostNetworking(
 
     private static bool UsesClusterDnsOnHost(Pod pod) =>
         pod.Spec is { HostNetwork: true, DnsPolicy: "ClusterFirstWithHostNet" };
-
-    private static string Reason(string? missing) => missing is null
-        ? "This node has no spec.podCIDR."
-        : $"The agent cannot create network namespaces: {missing}.";
 
     // Only IPv4 ranges with usable host addresses are supported.
     private static IPNetwork? Parse(string? text) =>

@@ -52,10 +52,9 @@ internal sealed class LoadBalancerController(
                     network.Budgets.Apply(switches.Settings());
                     var isEnabled = switches.Settings().IsEnabled(ClusterFeature.LoadBalancer)
                         && node.Metadata.Labels?.ContainsKey(ExcludeLabel) != true;
-                    var isChecked = switches.Settings().IsEnabled(ClusterFeature.HealthCheckPorts);
                     var all = services.Views<Service>();
                     var endpoints = slices.Views<EndpointSlice>();
-                    var problems = await health.SetAsync(isChecked ? all : [], endpoints);
+                    var problems = await health.SetAsync(all, endpoints);
                     var exposed = await ExposeAsync(ports, isEnabled ? all : [], endpoints, problems);
                     await PublishAsync(node, exposed, cancellationToken);
                 }
@@ -101,7 +100,7 @@ internal sealed class LoadBalancerController(
     {
         var withPorts = new List<ServiceDnatRules>();
         var claims = all.ConvertAll(one => BudgetClaim.Of(one.Service.Metadata, one.Service.Spec.Ports.Length));
-        foreach (var (one, grant) in all.Zip(budgets.LoadBalancerPorts.Allocate(claims, budgets.IsolatesTenants)))
+        foreach (var (one, grant) in all.Zip(budgets.LoadBalancerPorts.Allocate(claims)))
         {
             one.LimitPorts((int)grant.Amount, (protocol, port) => ports.IsOwner(NameOf(one.Service), protocol, port));
             if (grant.Amount > 0) withPorts.Add(one);
@@ -112,7 +111,7 @@ internal sealed class LoadBalancerController(
 
         var wanted = new List<(Service, List<DnatRule>)>();
         claims = withPorts.ConvertAll(one => one.Claim);
-        foreach (var (one, grant) in withPorts.Zip(budgets.LoadBalancerRules.Allocate(claims, budgets.IsolatesTenants)))
+        foreach (var (one, grant) in withPorts.Zip(budgets.LoadBalancerRules.Allocate(claims)))
         {
             if (grant.Shortage is not null) problems.Add(new(one.Service, ServiceDnatRules.Describe(grant)));
             if (one.Build(grant.Amount) is [_, ..] rules) wanted.Add((one.Service, rules));

@@ -39,7 +39,6 @@ internal sealed class NetworkController(
     private readonly EventRecorder _events = new(client, time, logger, network.NodeName);
     private readonly Dictionary<string, string> _repairErrors = [];
     private volatile Node? _node;
-    private volatile ClusterSettings _settings = ClusterSettings.Absent;
 
     // The pod CIDRs that were outside the cluster's ranges when those were last read.
     private HashSet<string?> _foreignRanges = [];
@@ -57,28 +56,11 @@ internal sealed class NetworkController(
 
     public void OnNodeChanged(Node node) => _node = node;
 
-    /// <summary>Reads the address ranges and switches, which new pods need, and then starts the sync loops.</summary>
+    /// <summary>Reads the address ranges, which new pods need, and then starts the sync loops.</summary>
     public async Task ServeAsync(CancellationToken stopping)
     {
-        await Task.WhenAll(ReadRangesAsync(stopping), ReadGuardsAsync(stopping));
+        await ReadRangesAsync(stopping);
         StartLoops();
-    }
-
-    // The watches start only with the first pod, which would otherwise run unguarded for a moment.
-    private async Task ReadGuardsAsync(CancellationToken cancellationToken)
-    {
-        using var timeout = new CancellationTokenSource(RangesTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
-        try
-        {
-            var settings = await ReadSettingsAsync(linked.Token);
-            if (settings.Exists) network.SetGuards(NetworkGuards.Of(settings));
-        }
-        catch (Exception failure) when (failure is ApiException or HttpRequestException or IOException
-            or OperationCanceledException)
-        {
-            // The cached switches apply until a watch has synced.
-        }
     }
 
     /// <returns>False if the request failed, in which case the last known ranges stay in effect.</returns>
@@ -118,19 +100,19 @@ internal sealed class NetworkController(
         tasks.Run("peer-monitor", async stopping =>
         {
             await network.WhenUsed.WaitAsync(stopping);
-            await network.NewPeerMonitor(() => _settings).RunAsync(stopping);
+            await network.NewPeerMonitor().RunAsync(stopping);
         });
         tasks.Run("load-balancers",
             new LoadBalancerController(client, network, WarningsOf("load-balancer"), time, logger).RunAsync);
         tasks.Run("network-policies", new PolicyWatcher(
-            client, network.Policies, network.Budgets, WarningsOf("network-policy"), time, logger).RunAsync);
+            client, network.Policies, WarningsOf("network-policy"), time, logger).RunAsync);
         tasks.Run("service-rules", stopping => SyncLoopAsync(
             network.WhenUsed, group => WatchServices(group, WarningsOf("service-proxy")), "services", stopping));
         tasks.Run("node-routes", stopping => SyncLoopAsync(network.WhenRouted, group =>
         {
             var nodes = group.Watch(CompactQuery.Nodes);
-            var switches = group.WatchSettings();
-            return ([nodes], () => SetNodesAsync(nodes.Views<Node>(), switches, stopping));
+            var settings = group.WatchSettings();
+            return ([nodes, settings], () => SetNodesAsync(nodes.Views<Node>(), settings.Settings(), stopping));
         }, "pods on other nodes", stopping));
     }
 
@@ -138,19 +120,18 @@ internal sealed class NetworkController(
     {
         var services = group.Watch(CompactQuery.Services);
         var slices = group.Watch(CompactQuery.EndpointSlices);
-
-        // Not awaited, because servers of older releases deny this watch. Until it syncs, the cached switch applies.
-        var switches = group.WatchSettings();
-        return ([services, slices], Apply);
+        var configMap = group.WatchSettings();
+        return ([services, slices, configMap], Apply);
 
         Task Apply()
         {
-            var settings = switches.Settings();
-            var isKnown = settings.Exists || (switches.HasSynced && _settings.Exists);
-            if (isKnown) network.Budgets.Apply(settings);
-            _settings = settings;
+            var settings = configMap.Settings();
+            network.Budgets.Apply(settings);
+
+            // Without the built-in load balancer, another one sends its traffic to the node ports.
+            var confinesNodePorts = settings.IsEnabled(ClusterFeature.LoadBalancer);
             warnings.Report(network.SetServices(services.Views<Service>(), slices.Views<EndpointSlice>(),
-                isKnown ? NetworkGuards.Of(settings) : null,
+                confinesNodePorts,
                 (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
                     service.Metadata.Namespace, service.Metadata.Name)));
             return Task.CompletedTask;
@@ -158,7 +139,7 @@ internal sealed class NetworkController(
     }
 
     // A range added to the cluster matters only once a node's pod CIDR is allocated from it.
-    private async Task SetNodesAsync(List<Node> nodes, Informer switches, CancellationToken cancellationToken)
+    private async Task SetNodesAsync(List<Node> nodes, ClusterSettings settings, CancellationToken cancellationToken)
     {
         var foreign = nodes.Select(node => node.Spec.PodCIDR)
             .Where(text => text is not null && !network.Cluster.IsNodeRange(text)).ToHashSet();
@@ -168,10 +149,6 @@ internal sealed class NetworkController(
         }
 
         _foreignRanges = foreign;
-        var settings = switches.HasSynced ? switches.Settings() : await ReadSettingsAsync(cancellationToken);
-
-        // A node without pods has no watch of Services, but still forwards packets.
-        if (settings.Exists) network.SetGuards(NetworkGuards.Of(settings));
 
         // Deleting the ConfigMap does not end the encryption.
         network.SetNodes(nodes, settings.Exists ? settings.EncryptsPodTraffic : null);
@@ -180,19 +157,6 @@ internal sealed class NetworkController(
         var annotations = new JsonObject { [PodEncryption.KeyAnnotation] = network.PublicKey };
         var patch = new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } };
         await client.MergePatchAsync(new(Node.Resource, null, network.NodeName), patch, cancellationToken);
-    }
-
-    private async Task<ClusterSettings> ReadSettingsAsync(CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await client.GetSettingsAsync(cancellationToken);
-        }
-        catch (ApiException denied) when (denied.Status.Code == 403)
-        {
-            // The server is of a release that cannot encrypt.
-            return ClusterSettings.Absent;
-        }
     }
 
     /// <param name="watch">

@@ -3,7 +3,7 @@ using ControlPlane.Api.Quantities;
 namespace ControlPlane.Agent.Nodes;
 
 /// <summary>The part of a node's capacity that is left to the agent, the ingress proxy and a server.</summary>
-/// <param name="IsDefault">If true, it applies only with the feature <c>system-reserved</c>.</param>
+/// <param name="IsDefault">If true, it takes at most a tenth of the node.</param>
 public sealed record NodeReservation(long CpuMilli, long MemoryBytes, bool IsDefault = false)
 {
     // The default takes no more than this fraction of a small node.

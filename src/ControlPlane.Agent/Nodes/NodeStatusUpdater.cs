@@ -4,7 +4,6 @@ using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
@@ -303,10 +302,9 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
 
         try
         {
-            await CheckAddressAsync(cancellationToken);
+            CheckAddress();
             managed.Pressure = _pressure();
-            var identity = await WithFeaturesAsync(managed.Identity, cancellationToken);
-            var created = NodeDocument.Create(identity, _options.AgentId, managed.Pressure, wallTime);
+            var created = NodeDocument.Create(managed.Identity, _options.AgentId, managed.Pressure, wallTime);
             fence?.AddClaim(created.Object("metadata", "annotations")!, isPatch: false);
             var document = Bytes(created);
             node = await _client.CreateAsync(Node.Resource, null, document, WriteQuery.Default, cancellationToken);
@@ -352,7 +350,7 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
             // Without its address, this host may be a copy, which must notice the original before it writes a status.
             var isCheckDue = missedRenewals || _time.GetUptime() - managed.CheckedAt >= _schedule.GracePeriod
                 || _options.Fence is { Address.IsLost: true };
-            await CheckAddressAsync(cancellationToken);
+            CheckAddress();
             var isMarked = isCheckDue && await IsMarkedNotReadyAsync(managed, cancellationToken);
             var statusAge = _time.GetUptime() - managed.StatusWrittenAt;
             if (missedRenewals || isMarked || HasPressureChanged(managed)
@@ -422,32 +420,20 @@ internal sealed class NodeStatusUpdater : IAgentComponent, IAsyncDisposable
         return (!node.IsReady || isReclaimed) && !managed.Pressure.IsShuttingDown;
     }
 
-    private async Task CheckAddressAsync(CancellationToken cancellationToken)
-    {
-        var isReported = _options.Fence is { Address.IsLost: true }
-            && await _client.IsEnabledAsync(ClusterFeature.LostAddress, cancellationToken);
-        _movedTo = isReported ? _options.Fence!.Address.Actual : null;
-    }
+    private void CheckAddress() =>
+        _movedTo = _options.Fence is { Address: { IsLost: true } address } ? address.Actual : null;
 
     private async Task WriteStatusAsync(ManagedNode managed, bool isTransition, CancellationToken cancellationToken)
     {
         var now = _time.GetUtcNow();
         var pressure = _pressure();
-        var identity = await WithFeaturesAsync(managed.Identity, cancellationToken);
-        var patch = NodeDocument.StatusPatch(identity, pressure, managed.Pressure, now, isTransition ? now : null);
+        var patch = NodeDocument.StatusPatch(
+            managed.Identity, pressure, managed.Pressure, now, isTransition ? now : null);
         var node = await _client.PatchAsync(
             KeyOf(managed), "status", PatchKind.StrategicMerge, Bytes(patch), WriteQuery.Default, cancellationToken);
         if (!managed.Identity.IsSimulated) _onNodeRead(node.As<Node>());
         managed.StatusWrittenAt = _time.GetUptime();
         managed.Pressure = pressure;
-    }
-
-    // Read for each status, which is rare, so that the first one is right and no watch is needed.
-    private async Task<NodeIdentity> WithFeaturesAsync(NodeIdentity identity, CancellationToken cancellationToken)
-    {
-        if (identity.Reservation is not { IsDefault: true }) return identity;
-        var isEnabled = await _client.IsEnabledAsync(ClusterFeature.SystemReserved, cancellationToken);
-        return isEnabled ? identity : identity with { Reservation = null };
     }
 
     private async Task RenewLeaseAsync(ManagedNode managed, CancellationToken cancellationToken)

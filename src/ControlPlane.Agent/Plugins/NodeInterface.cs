@@ -21,19 +21,11 @@ internal sealed record NodeInterface(string Name, string Standard, string[] Entr
     public static NodeInterface Logs(string? servedAt) =>
         new("container log files", "/var/log", ["pods", "containers"], servedAt, "--log-dir");
 
-    /// <summary>Returns the name of a feature that the interface waits for, or null.</summary>
-    public Func<string?>? MissingFeature { get; init; }
-
     /// <summary>Returns the warning for a <c>hostPath</c>, or null.</summary>
     public string? WarningFor(string hostPath)
     {
         var path = Path.TrimEndingDirectorySeparator(Path.GetFullPath(hostPath, "/"));
         var isMeant = path == Standard || Entries.Any(entry => MountTable.Contains($"{Standard}/{entry}", path));
-        if (isMeant && path != Standard && MissingFeature?.Invoke() is { } feature)
-        {
-            return $"hostPath {path}: {Name} are disabled; run `controlplane feature enable {feature}`";
-        }
-
         if (!isMeant || ServedAt == Standard) return null;
         var remedy = $"start the agent as root with {Flag} {Standard}";
         if (ServedAt is null) return $"hostPath {path}: this node does not serve {Name}; {remedy}";

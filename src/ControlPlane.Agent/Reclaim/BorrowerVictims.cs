@@ -1,5 +1,4 @@
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Reclaim;
@@ -36,18 +35,17 @@ internal static class BorrowerVictims
             borrowers.Sum(one => one.RequestedMilli) - (2 * freeMilli));
 
     /// <summary>A borrower that has filled its node would do so on every attempt, so its Job must count that.</summary>
-    public static PodInput.Stop EvictionOf(Borrower victim, PodInput.Stop revocation, ClusterSettings? settings) =>
-        victim.HasFilledNode && settings?.IsEnabled(ClusterFeature.EvictionOrder) == true
-            ? PodInput.Stop.Overuse(victim.UsedBytes) : revocation;
+    public static PodInput.Stop EvictionOf(Borrower victim, PodInput.Stop revocation) =>
+        victim.HasFilledNode ? PodInput.Stop.Overuse(victim.UsedBytes) : revocation;
 
     /// <summary>Applies <see cref="EvictionOf"/> to a borrower that the node's OOM killer has chosen.</summary>
-    public static PodInput.Stop OfOomKill(Pod pod, PodInput.Stop kill, long lendableBytesMax, ClusterSettings? settings)
+    public static PodInput.Stop OfOomKill(Pod pod, PodInput.Stop kill, long lendableBytesMax)
     {
         var victim = new Borrower(pod, StartedAt: default, kill.OomPeakBytes ?? 0, IsEvicted: true)
         {
             LendableBytesMax = lendableBytesMax,
         };
-        return EvictionOf(victim, kill, settings);
+        return EvictionOf(victim, kill);
     }
 
     private static IEnumerable<Borrower> ByImportance(List<Borrower> borrowers) =>

@@ -4,7 +4,6 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Usage;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
@@ -22,7 +21,7 @@ namespace ControlPlane.Agent.Reclaim;
 /// <param name="freeMinBytes">The available memory below which regular pods are evicted.</param>
 internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, UsageHistoryStore history, string data,
     IReadOnlyDictionary<string, Quantity> allocatable, TimeSpan interval, long freeMinBytes,
-    Func<ClusterSettings?> settings, TaskSupervisor tasks, TimeProvider time, ILogger logger) : IAgentComponent
+    TaskSupervisor tasks, TimeProvider time, ILogger logger) : IAgentComponent
 {
     private static readonly TimeSpan PressureInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
@@ -58,7 +57,7 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
 
     /// <summary>Decides whether the pod's Job counts a kill by the node's OOM killer. Thread-safe.</summary>
     public PodInput.Stop JudgeOomKill(Pod pod, PodInput.Stop kill) =>
-        BorrowerVictims.OfOomKill(pod, kill, LendableBytesMaxOf(pod.Metadata.Uid), settings());
+        BorrowerVictims.OfOomKill(pod, kill, LendableBytesMaxOf(pod.Metadata.Uid));
 
     // The latest forecast also covers a pod that has started since.
     private long LendableBytesMaxOf(string uid) =>
@@ -189,7 +188,7 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
             if (runner.Find(victim.Pod.Metadata.Uid) is not { } actor || !_evicted.Add(actor.Uid)) continue;
             Withdraw();
             logger.LogWarning("evicting {Pod} from revocable capacity: {Cause}", actor.Description, cause);
-            var eviction = BorrowerVictims.EvictionOf(victim, PodInput.Stop.Revocation(cause), settings());
+            var eviction = BorrowerVictims.EvictionOf(victim, PodInput.Stop.Revocation(cause));
             runner.Evict(actor, eviction.Cause, eviction.EvictionMessage);
 
             // Do not wait for a pod worker, all of which may be busy.

@@ -2,10 +2,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Client;
-using ControlPlane.Client.Informers;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
@@ -18,7 +16,7 @@ namespace ControlPlane.Agent.Reclaim;
 /// <param name="read">See <see cref="ReclaimManager.ReadOffer"/>.</param>
 internal sealed class RevocableReporter(
     IResourceClient client, string nodeName, Func<(Task NextEviction, RevocableCapacity? Offer)> read,
-    TaskSupervisor tasks, TimeProvider time, ILogger logger) : IAgentComponent, IAsyncDisposable
+    TaskSupervisor tasks, TimeProvider time, ILogger logger) : IAgentComponent
 {
     // Smaller changes are noise, however little is offered.
     private const long CpuStepMilli = 50, MemoryStepBytes = 32 << 20;
@@ -26,8 +24,6 @@ internal sealed class RevocableReporter(
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
 
-    private readonly InformerGroup _informers = new(client, time);
-    private Informer? _switches;
     private volatile Node? _node;
     private RevocableCapacity? _reported;
     private long _reportedAt;
@@ -61,7 +57,7 @@ internal sealed class RevocableReporter(
     public async Task ReportAsync(RevocableCapacity? offer, CancellationToken cancellationToken)
     {
         if (_node is not { } node) return;
-        if (offer is null or { CpuMilli: < CpuStepMilli, MemoryBytes: < MemoryStepBytes } || !IsEnabled()) offer = null;
+        if (offer is null or { CpuMilli: < CpuStepMilli, MemoryBytes: < MemoryStepBytes }) offer = null;
         if (!MustReport(node, offer)) return;
         var annotations = new JsonObject { [RevocableCapacity.Annotation] = offer?.ToString() };
         var patch = new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } };
@@ -79,8 +75,6 @@ internal sealed class RevocableReporter(
         }
     }
 
-    public ValueTask DisposeAsync() => _informers.DisposeAsync();
-
     private bool MustReport(Node node, RevocableCapacity? offer)
     {
         var isPublished = node.Metadata.Annotations?.ContainsKey(RevocableCapacity.Annotation) == true;
@@ -88,8 +82,4 @@ internal sealed class RevocableReporter(
         if (offer is null || _reported is null) return true;
         return IsDue(_reported, time.GetElapsedTime(_reportedAt), offer);
     }
-
-    // The watch starts when there is first something to offer.
-    private bool IsEnabled() => (_switches ??= _informers.WatchSettings())
-        .Settings().IsEnabled(ClusterFeature.Reclaim);
 }

@@ -2,8 +2,6 @@ using ControlPlane.Agent.History;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Informers;
@@ -17,10 +15,9 @@ namespace ControlPlane.Agent.Usage;
 /// and the agent.
 /// </summary>
 /// <param name="data">The agent's data directory.</param>
-/// <param name="client">Only for the cluster's settings. An outage keeps the last ones.</param>
 /// <param name="freeMinBytes">The eviction thresholds.</param>
 internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IUsageMeter meter, LogRetention logs,
-    string data, (long Memory, long Disk) freeMinBytes, IResourceClient client, TaskSupervisor tasks,
+    string data, (long Memory, long Disk) freeMinBytes, TaskSupervisor tasks,
     TimeProvider time, ILogger logger) : IAgentComponent
 {
     private const string TaskName = "eviction";
@@ -40,11 +37,6 @@ internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IU
     // Choosing a victim reads every process of the host, so a search that found none is not repeated at once.
     private static readonly TimeSpan SearchInterval = TimeSpan.FromMilliseconds(500);
 
-    private volatile ClusterSettings? _settings;
-
-    /// <summary>Null until they have been read. Thread-safe.</summary>
-    public ClusterSettings? Settings => _settings;
-
     // The previous victim has not released its resources yet.
     private bool IsEvicting => runner.Actors.Any(actor => actor.State is { IsEvicted: true, IsOver: false });
 
@@ -54,17 +46,9 @@ internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IU
         tasks.Every(TaskName, IntervalMax, CheckDiskAsync);
     }
 
-    public Task ServeAsync(CancellationToken stopping)
-    {
-        tasks.Run("eviction-settings", FollowSettingsAsync);
-        return Task.CompletedTask;
-    }
-
     /// <summary>Returns a pod's place among the victims of its priority. The lowest is evicted first.</summary>
-    internal static int RankOf(Pod pod, ClusterSettings? settings)
+    internal static int RankOf(Pod pod)
     {
-        if (settings?.IsEnabled(ClusterFeature.EvictionOrder) != true) return 0;
-
         // A build has a claim too, for its cache.
         if (pod.Spec.RestartPolicy is "Never" or "OnFailure") return 0;
         return pod.Spec.Volumes.Any(volume => volume.PersistentVolumeClaim is not null) ? 2 : 1;
@@ -76,18 +60,6 @@ internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IU
     /// </summary>
     internal static TimeSpan IntervalFor(long spareBytes) => Saturating.Seconds(
         Math.Clamp(spareBytes / GrowthBytesPerSecond, IntervalMin.TotalSeconds, IntervalMax.TotalSeconds));
-
-    private async Task FollowSettingsAsync(CancellationToken cancellationToken)
-    {
-        await using var informers = new InformerGroup(client, time);
-        var switches = informers.WatchSettings();
-        await informers.WhenSynced(cancellationToken);
-        while (true)
-        {
-            _settings = switches.Settings();
-            await informers.WaitAsync(TimeSpan.FromMinutes(1), cancellationToken);
-        }
-    }
 
     private async Task WatchMemoryAsync(CancellationToken cancellationToken)
     {
@@ -175,7 +147,7 @@ internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IU
             - (PodTotals.Requests(actor.Pod.Spec).TryGetValue(resource, out var requested) ? requested.Value : 0))));
         var (victim, excessBytes) = excesses.Where(excess => excess.Bytes >= ExcessMinBytes)
             .OrderBy(excess => excess.Actor.Pod.Spec.Priority ?? 0)
-            .ThenBy(excess => RankOf(excess.Actor.Pod, _settings))
+            .ThenBy(excess => RankOf(excess.Actor.Pod))
             .ThenByDescending(excess => excess.Bytes).FirstOrDefault();
         if (victim is null) return;
         logger.LogWarning("low on {Resource}: evicting pod {Namespace}/{Name}, {Size} MiB over its request",

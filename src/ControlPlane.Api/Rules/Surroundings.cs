@@ -19,12 +19,6 @@ public sealed record Surroundings(
     int NotReadyTolerationSeconds,
     int UnreachableTolerationSeconds)
 {
-    /// <summary>Whether a pod's <c>runtimeClassName</c> must name a RuntimeClass, instead of a handler.</summary>
-    public bool RequiresRuntimeClass { get; init; }
-
-    /// <summary>Whether a Queue may name a parent that does not exist yet.</summary>
-    internal bool AcceptsMissingParent { get; init; }
-
     /// <summary>If admission runs again because webhooks changed the object, what they were given.</summary>
     public JsonNode? BeforeWebhooks { get; init; }
 }

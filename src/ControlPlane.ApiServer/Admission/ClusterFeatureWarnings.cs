@@ -13,21 +13,18 @@ using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Warns about objects that depend on a disabled feature, and about fields that a feature ignores.</summary>
+/// <summary>Warns about ignored fields, and about objects that need a disabled feature or a missing object.</summary>
 internal static class ClusterFeatureWarnings
 {
     public static void Add(AdmissionRequest request)
     {
         switch (request.Resource)
         {
-            case { Plural: "horizontalpodautoscalers", Group: "autoscaling" }:
-                CheckAutoscaler(request);
-                break;
             case { Plural: "ingresses", Group: "networking.k8s.io" }:
                 CheckIngress(request);
                 break;
             case { Plural: "networkpolicies", Group: "networking.k8s.io" }:
-                if (Require(request, ClusterFeature.NetworkPolicy, "spec")) CheckImportedNetwork(request);
+                CheckImportedNetwork(request);
                 break;
             case { Plural: "persistentvolumeclaims", Group: "" }:
                 CheckClaim(request);
@@ -35,30 +32,9 @@ internal static class ClusterFeatureWarnings
             case { Plural: "queues", Group: "controlplane.dev" }:
                 CheckQueue(request);
                 break;
-            case { Plural: "storageclasses", Group: "storage.k8s.io" }
-                when request.Object.Text("volumeBindingMode") == "WaitForFirstConsumer"
-                    && request.Object.Text("provisioner") != StorageClass.Local:
-                RequireVolumeScheduling(request, "volumeBindingMode: a claim binds to an existing volume at once");
-                break;
             case { Plural: "services", Group: "" }:
                 CheckService(request);
                 break;
-        }
-    }
-
-    private static void CheckAutoscaler(AdmissionRequest request)
-    {
-        if (request.View.IsEnabled(ClusterFeature.ExtendedAutoscaling)) return;
-        var remedy = $"run: controlplane feature enable {ClusterFeature.ExtendedAutoscaling.Name}";
-        var spec = request.Object.At("spec");
-        if (!ResourceFacts.HasGroup(GroupVersionKind.From(spec.Text("scaleTargetRef", "apiVersion"), "").Group))
-        {
-            request.Warnings.Add($"spec.scaleTargetRef: has no effect: only built-in kinds are scaled; {remedy}");
-        }
-
-        if (spec.Items("metrics").Any(metric => metric.Text("type") is "Pods" or "Object" or "External"))
-        {
-            request.Warnings.Add($"spec.metrics: adapters are not read, which prevents scaling down; {remedy}");
         }
     }
 
@@ -66,7 +42,6 @@ internal static class ClusterFeatureWarnings
     {
         var parent = request.Object.Text("spec", "parent");
         if (parent is "" or Queue.DefaultName || request.View.Find(Queue.Resource, null, parent) is not null) return;
-        if (!request.View.IsEnabled(ClusterFeature.QueueParents)) return;
         request.Warnings.Add($"spec.parent: there is no queue \"{Excerpt.Of(parent, 63)}\"; the pods of this queue "
             + "wait until it is created");
     }
@@ -109,23 +84,12 @@ internal static class ClusterFeatureWarnings
                 + "claim waits for a volume with that name as its class; to use the default class, remove the field");
         }
 
-        if (spec.Texts("accessModes").Contains("ReadWriteOncePod"))
-        {
-            RequireVolumeScheduling(request, "spec.accessModes: the scheduler ignores ReadWriteOncePod");
-        }
-
         if (spec.At("dataSourceRef") is not null && spec.Text("storageClassName") is not ("" or "local") and var name
             && request.View.Find(StorageClass.Resource, null, name) is { } found
             && StoredObjects.ToDocument(found).Text("provisioner") == StorageClass.Local)
         {
             request.Warnings.Add($"spec.dataSourceRef: {StorageWarnings.NoCopy}");
         }
-    }
-
-    private static void RequireVolumeScheduling(AdmissionRequest request, string otherwise)
-    {
-        if (request.View.IsEnabled(ClusterFeature.VolumeScheduling)) return;
-        request.Warnings.Add($"{otherwise}; run: controlplane feature enable {ClusterFeature.VolumeScheduling.Name}");
     }
 
     private static void CheckService(AdmissionRequest request)
@@ -143,14 +107,6 @@ internal static class ClusterFeatureWarnings
         {
             request.Warnings.Add($"{ServiceAliases.Annotation}: part of \"{Excerpt.Of(aliases, 60)}\" has no effect; "
                 + $"list at most {ServiceAliases.CountMax} lowercase DNS names, separated only by commas");
-        }
-
-        // The built-in load balancer needs no health check: it publishes only the nodes that have a ready pod.
-        if (spec.Has("healthCheckNodePort") && !request.View.IsEnabled(ClusterFeature.HealthCheckPorts)
-            && (spec.Has("loadBalancerClass") || !request.View.IsEnabled(ClusterFeature.LoadBalancer)))
-        {
-            request.Warnings.Add("spec.healthCheckNodePort: has no effect: nodes do not listen on it; run: "
-                + $"controlplane feature enable {ClusterFeature.HealthCheckPorts.Name}");
         }
 
         if (spec.Text("type") != "LoadBalancer" || spec.Has("loadBalancerClass")) return;

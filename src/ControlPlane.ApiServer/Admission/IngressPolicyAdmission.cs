@@ -19,9 +19,6 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
     private const int WarningsMax = 50;
     private const string Outdated = $"{IngressPolicy.OutdatedProxy}; {IngressPolicy.OutdatedProxyRemedy}";
 
-    private static readonly string Disabled = "redirects, rewrites and regular expressions have no effect; run: "
-        + $"controlplane feature enable {ClusterFeature.IngressRedirects.Name}";
-
     public override bool Handles(in AdmissionTarget target) =>
         target.Resource == IngressView.Resource && target.Subresource is null && target.WritesObject;
 
@@ -29,9 +26,9 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
     public override void Mutate(AdmissionRequest request)
     {
         var annotations = request.Object.Object("metadata", "annotations");
-        if (annotations.TextOrNull(IngressPolicy.RequireAnnotation) is not { } kind) return;
+        if (annotations.TextOrNull(IngressPolicy.RequireAnnotation) is null) return;
         annotations!.Remove(IngressPolicy.RequireAnnotation);
-        if (ObstacleOf(request, needsRedirects: kind == "redirects") is not { } obstacle) return;
+        if (ObstacleOf(request) is not { } obstacle) return;
         throw ApiErrors.Forbidden(IngressView.Resource, request.Name, obstacle);
     }
 
@@ -42,18 +39,13 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
             $"metadata.annotations[{one.Key}]: all requests get 403: {one.Reason}; {AnnotationProblem.DenialRemedy}");
         var others = policy.Ineffective.Select(one => $"metadata.annotations[{one.Key}]: has no effect: {one.Reason}");
         foreach (var warning in denials.Concat(others).Take(WarningsMax)) request.Warnings.Add(warning);
-        if (policy.Routing is not null && !request.View.IsEnabled(ClusterFeature.IngressRedirects))
-        {
-            request.Warnings.Add($"metadata.annotations: {Disabled}");
-        }
-
         if (policy.RestrictsAccess && ProxiesOf(request).Exists(IngressPolicy.IsOutdatedProxy))
         {
             request.Warnings.Add($"metadata.annotations: {Outdated}");
         }
     }
 
-    private string? ObstacleOf(AdmissionRequest request, bool needsRedirects)
+    private string? ObstacleOf(AdmissionRequest request)
     {
         if (ServedPolicyOf(request) is null)
         {
@@ -62,8 +54,7 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
 
         var proxies = ProxiesOf(request);
         if (proxies.Count == 0) return "no ingress proxy runs yet; see the events of the Ingress";
-        if (proxies.Exists(IngressPolicy.IsOutdatedProxy)) return Outdated;
-        return needsRedirects && !request.View.IsEnabled(ClusterFeature.IngressRedirects) ? Disabled : null;
+        return proxies.Exists(IngressPolicy.IsOutdatedProxy) ? Outdated : null;
     }
 
     private IngressPolicy? ServedPolicyOf(AdmissionRequest request)
@@ -72,7 +63,7 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
         var ingress = request.Object.Deserialize(IngressView.TypeInfo)!;
         var settings = request.View.Settings();
         if (BuiltInIngress.Select([ingress], All<IngressClassView>(request, null), settings).Count == 0) return null;
-        return IngressPolicy.Of(ingress, settings,
+        return IngressPolicy.Of(ingress,
             host => All<IngressView>(request, ingress.Metadata.Namespace).Any(other => other.Hosts.Contains(host)));
     }
 

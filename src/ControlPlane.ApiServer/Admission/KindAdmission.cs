@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -49,12 +47,10 @@ internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
     {
         var view = request.View;
         var isPod = request.Resource is { Plural: "pods", Group: "" };
-        var isFast = isPod && view.IsEnabled(ClusterFeature.FastRecovery);
-        return new(Find, Having, nodeLoss.NotReadyTolerationSeconds,
-            isFast ? FastRecovery.TolerationSeconds(request.Object!, nodeLoss) : nodeLoss.UnreachableTolerationSeconds)
+        var unreachableSeconds =
+            isPod ? FastRecovery.TolerationSeconds(request.Object!, nodeLoss) : nodeLoss.UnreachableTolerationSeconds;
+        return new(Find, Having, nodeLoss.NotReadyTolerationSeconds, unreachableSeconds)
         {
-            RequiresRuntimeClass = isPod && view.IsEnabled(ClusterFeature.RuntimeClasses),
-            AcceptsMissingParent = request.Resource == Queue.Resource && view.IsEnabled(ClusterFeature.QueueParents),
             BeforeWebhooks = request.BeforeWebhooks,
         };
 

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -28,17 +27,14 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
 
     public override void Mutate(AdmissionRequest request)
     {
-        if (request.Object.Text("spec", "csi", "driver") == StorageClass.Local
-            && request.View.IsEnabled(ClusterFeature.VolumeQuotas))
+        if (request.Object.Text("spec", "csi", "driver") == StorageClass.Local)
         {
             request.Object!.Metadata().ObjectOrNew("annotations")[LocalVolumeAnnotations.EnforceSize] ??=
                 HasNominalSize(request) ? "false" : "true";
         }
 
-        // The client that creates a database may not read the feature switches.
         if (request.Resource == PersistentVolumeClaim.Resource && request.OldObject is null
-            && request.Object.Text("metadata", "labels", AppLabels.Database) == "postgres"
-            && request.View.IsEnabled(ClusterFeature.DatabaseRoles))
+            && request.Object.Text("metadata", "labels", AppLabels.Database) == "postgres")
         {
             request.Object!.Metadata().ObjectOrNew("annotations")[DatabaseAnnotations.Superuser] ??= "false";
         }

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Rules;
@@ -13,7 +12,7 @@ namespace ControlPlane.ApiServer.Admission;
 /// <summary>Allocates unique cluster IPs and node ports to Services.</summary>
 internal sealed class ServiceAllocator
 {
-    /// <summary>With tenant isolation. About a fifth of the range.</summary>
+    /// <summary>About a fifth of the range.</summary>
     public const int NodePortsPerNamespaceMax = 500;
 
     private const string HealthCheckPort = "healthCheckNodePort";
@@ -27,7 +26,6 @@ internal sealed class ServiceAllocator
     private readonly AllocationIndex<ServiceAllocation> _index;
     private readonly Store.Record? _stored;
     private ILookup<ServiceAllocation, ServiceAllocation>? _own;
-    private bool? _isIsolated;
     private bool _hasAllocated;
 
     private ServiceAllocator(AdmissionRequest request, AllocationIndex<ServiceAllocation> index)
@@ -41,8 +39,6 @@ internal sealed class ServiceAllocator
         _index = index;
         _stored = _view.Get(ObjectKeys.Of(Service.Resource, metadata.Text("namespace"), metadata.Text("name")));
     }
-
-    private bool IsIsolated => _isIsolated ??= _view.IsEnabled(ClusterFeature.TenantIsolation);
 
     /// <summary>Allocates missing addresses and ports, and validates requested ones.</summary>
     /// <returns>Whether any was allocated.</returns>
@@ -71,7 +67,6 @@ internal sealed class ServiceAllocator
             yield return new ServiceAllocation.ClusterIp((long)address.Value);
         }
 
-        foreach (var port in NodePortsOf(spec)) yield return new ServiceAllocation.NodePort(port);
         foreach (var port in ReservedPortsOf(spec))
         {
             yield return new ServiceAllocation.ReservedPort(port);
@@ -229,7 +224,7 @@ internal sealed class ServiceAllocator
     {
         var count = ReservedPortsOf(_spec).Count;
         var before = ReservedPortsOf(_before).Count;
-        if (count <= before || !IsIsolated) return;
+        if (count <= before) return;
         var used = CountInOthers(new ServiceAllocation.PortOfNamespace(@namespace));
         if (used + count <= NodePortsPerNamespaceMax) return;
         _errors.Forbidden("spec.ports", $"needs {count} node ports, and the namespace's other Services have {used} of "
@@ -269,8 +264,7 @@ internal sealed class ServiceAllocator
 
     private bool IsAddressTaken(long address) => CountInOthers(new ServiceAllocation.ClusterIp(address)) > 0;
 
-    private bool IsPortTaken(long port) =>
-        CountInOthers(IsIsolated ? new ServiceAllocation.ReservedPort(port) : new ServiceAllocation.NodePort(port)) > 0;
+    private bool IsPortTaken(long port) => CountInOthers(new ServiceAllocation.ReservedPort(port)) > 0;
 
     private int CountInOthers(ServiceAllocation allocation)
     {
@@ -288,8 +282,6 @@ internal sealed class ServiceAllocator
 internal abstract record ServiceAllocation
 {
     public sealed record ClusterIp(long Address) : ServiceAllocation;
-
-    public sealed record NodePort(long Port) : ServiceAllocation;
 
     /// <summary>A node port, or a port of the built-in load balancer in the same range.</summary>
     public sealed record ReservedPort(long Port) : ServiceAllocation;

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -100,7 +99,7 @@ internal sealed class TaskAdmission(IAuthorizer authorizer) : AdmissionPlugin
     private static void SetLostAfter(AdmissionRequest request)
     {
         var pod = request.Object!;
-        if (ValueOf(pod, TaskSource.Resume) is not null || !request.View.IsEnabled(ClusterFeature.LostTasks)) return;
+        if (ValueOf(pod, TaskSource.Resume) is not null) return;
         var isRepeatable = pod.Items("spec", "volumes").All(volume => volume.Any(
             source => source.Key is "emptyDir" or "configMap" or "secret" or "downwardAPI" or "projected" or "ephemeral"
                 || source.Value is JsonObject fields && fields.Flag("readOnly") == true));
@@ -114,7 +113,7 @@ internal sealed class TaskAdmission(IAuthorizer authorizer) : AdmissionPlugin
         var pod = request.Object!;
         var isEndless = pod.Items("spec", "containers").FirstOrDefault().Flag("tty") == true
             && pod.At("spec", "activeDeadlineSeconds") is null;
-        if (!isEndless || !request.View.IsEnabled(ClusterFeature.UnattachedShells)) return;
+        if (!isEndless) return;
         pod.Metadata().ObjectOrNew("annotations")[JobMarkers.UnattachedSeconds] ??= $"{DefaultUnattachedSeconds}";
     }
 

@@ -20,9 +20,6 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
     private readonly Lock _quota = new();
     private Dictionary<string, long>? _usedBytes;
 
-    /// <summary>Returns whether a namespace without a quota may upload only half of what the registry holds.</summary>
-    public Func<bool> HasShares { get; init; } = () => false;
-
     public bool IsInUse => Directory.Exists(options.Directory);
 
     public string PathOf(BlobId blob) => Path.Combine(_blobs, blob.NamespaceUid, blob.Hex);
@@ -129,7 +126,7 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
 
     private string? FindExcess(Dictionary<string, long> used, string namespaceUid, long bytes)
     {
-        if (options.NamespaceQuotaBytes is not null || !HasShares()) return null;
+        if (options.NamespaceQuotaBytes is not null) return null;
         var shareBytes = ShareOf(used);
         return bytes <= shareBytes - used.GetValueOrDefault(namespaceUid) ? null
             : $"the namespace's half of the registry, {ByteSize.Format(shareBytes)}, is exceeded: set "

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.ApiServer.Clients;
@@ -37,10 +36,7 @@ public sealed class ImageRegistry
     {
         _context = pipeline.Context;
         _logger = logger;
-        _blobs = new(options, _context.Time)
-        {
-            HasShares = () => _context.Store.Latest.IsEnabled(ClusterFeature.RegistryShares),
-        };
+        _blobs = new(options, _context.Time);
         _replicator = new(_blobs, _context.Store, options, _context.Time, stopping);
         _tags = new(_context, new InProcessClient(pipeline));
         _uploads = new(_blobs, _replicator, _context.Time);

@@ -65,8 +65,7 @@ internal sealed class AcmeSweep
 
     private static IngressClaims ClaimsIn(World world) => IngressClaims.Of(
         BuiltInIngress.Select(world.All<IngressView>(), world.All<IngressClassView>(), world.Settings),
-        world.Settings, world.All<Namespace>(),
-        world.All<Lease>(BuiltInIngress.Namespace));
+        world.All<Namespace>(), world.All<Lease>(BuiltInIngress.Namespace));
 
     // Where cert-manager is installed, it creates the Secret.
     private bool IsLeftToUs(string? @namespace, string secret) => _world.Get<Secret>(@namespace, secret) is null

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Patches;
 
@@ -13,7 +12,7 @@ namespace ControlPlane.Controllers.Deployments;
 /// <param name="latest">The set with the Deployment's template, or null.</param>
 /// <param name="sets">All of its sets.</param>
 internal sealed class AutomaticRollback(
-    Plan plan, Deployment deployment, PlannedReplicaSet? latest, List<PlannedReplicaSet> sets, World world)
+    Plan plan, Deployment deployment, PlannedReplicaSet? latest, List<PlannedReplicaSet> sets)
 {
     /// <summary>The set that runs in place of the template's, or null if there is no rollback.</summary>
     /// <remarks>A template that returns later gets a new revision, and so another attempt.</remarks>
@@ -38,8 +37,7 @@ internal sealed class AutomaticRollback(
         IsOnTrial ? sets.Where(HasCompleted).MaxBy(set => Revisions.Of(set.Set)) : null;
 
     // An app's commands read the running release from the template, and no manifest has it.
-    private bool KeepsTemplate => world.Settings.IsEnabled(ClusterFeature.KeepTemplate)
-        && deployment.Metadata.Labels?.ContainsKey(AppLabels.App) != true;
+    private bool KeepsTemplate => deployment.Metadata.Labels?.ContainsKey(AppLabels.App) != true;
 
     public void MarkCompleted()
     {

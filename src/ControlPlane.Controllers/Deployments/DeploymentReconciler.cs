@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
@@ -17,7 +16,6 @@ public sealed class DeploymentReconciler : IReconciler<Deployment>
     public static Interest Interest => Interest.For<Deployment>()
         .Owns<ReplicaSet>()
         .Watches<ReplicaSet>(Adopters)
-        .Watches<ConfigMap>()
         // The Recreate strategy waits until the last old pod has been removed.
         .WatchesDeletions<Pod>(DeploymentOf);
 

@@ -47,7 +47,7 @@ internal sealed class DeploymentSync
         // Version 0.1 created separate sets for templates that differ only in empty values. The newest has the pods.
         _latest = _sets.Where(set => Templates.AreEqual(set.Set.Spec.Template, deployment.Spec.Template))
             .MaxBy(set => Revisions.Of(set.Set));
-        _rollback = new(plan, deployment, _latest, _sets, world);
+        _rollback = new(plan, deployment, _latest, _sets);
         _current = _rollback.Substitute ?? _latest;
         _old = [.. _sets.Where(set => set != _current)];
     }

@@ -4,7 +4,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 using ControlPlane.Api.Kinds.Pods;
@@ -42,7 +41,7 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
             _autoscalers, .. new[]
             {
                 Pod.Resource, Deployment.Resource, ReplicaSet.Resource, StatefulSet.Resource,
-                ReplicationController.Resource, ConfigMap.Resource,
+                ReplicationController.Resource,
             }.Select(context.Informers.For),
         ];
         _autoscalers.OnChange(change =>
@@ -74,8 +73,7 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
         }
 
         var uid = autoscaler.Metadata.Uid;
-        var reader = new AutoscalerReader(
-            Context.Client, autoscaler, world.Settings.IsEnabled(ClusterFeature.ExtendedAutoscaling));
+        var reader = new AutoscalerReader(Context.Client, autoscaler);
         var spec = JsonSerializer.SerializeToNode(autoscaler, HorizontalPodAutoscaler.TypeInfo)!["spec"]!;
         var inputs = _reads.Poll(
             key, uid + spec.ToJsonString(), canceled => reader.ReadAsync(world, canceled), cancellationToken);

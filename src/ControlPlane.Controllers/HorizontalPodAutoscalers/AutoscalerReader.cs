@@ -2,7 +2,6 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Scaling;
@@ -17,18 +16,14 @@ internal sealed record AutoscalerInputs(
     ScaledObject? Target, string Problem, PodMetricsSnapshot Resources, IReadOnlyList<AdapterSample?> Samples);
 
 /// <summary>Fetches the target and the metrics of an autoscaler. A failure becomes part of the result.</summary>
-/// <param name="isExtended">Whether <see cref="ClusterFeature.ExtendedAutoscaling"/> is enabled.</param>
-internal sealed class AutoscalerReader(IResourceClient client, HorizontalPodAutoscaler autoscaler, bool isExtended)
+internal sealed class AutoscalerReader(IResourceClient client, HorizontalPodAutoscaler autoscaler)
 {
     private const string CustomGroup = "custom.metrics.k8s.io";
     private const string ExternalGroup = "external.metrics.k8s.io";
 
-    private static readonly string Disabled = "custom kinds and metrics adapters are disabled; run: controlplane "
-        + $"feature enable {ClusterFeature.ExtendedAutoscaling.Name}";
-
     private static readonly PodMetricsSnapshot Unread = PodMetricsSnapshot.None("not read");
 
-    private readonly IExtensionClient? _extensions = isExtended ? client.Extensions : null;
+    private readonly IExtensionClient? _extensions = client.Extensions;
     private readonly string _namespace = autoscaler.Metadata.Namespace!;
 
     public async Task<AutoscalerInputs> ReadAsync(World world, CancellationToken cancellationToken)
@@ -55,7 +50,6 @@ internal sealed class AutoscalerReader(IResourceClient client, HorizontalPodAuto
         var reference = autoscaler.Spec.ScaleTargetRef;
         var kind = ScaledObject.KindOf(reference);
         if (ResourceFacts.HasGroup(kind.Group)) return (ScaledObject.Find(world, autoscaler, out var problem), problem);
-        if (!isExtended) return (null, Disabled);
         try
         {
             var scale = await ExtensionScale.ReadAsync(
@@ -93,7 +87,7 @@ internal sealed class AutoscalerReader(IResourceClient client, HorizontalPodAuto
         MetricSpec metric, string podSelector, CancellationToken cancellationToken)
     {
         if ((metric.Pods ?? metric.OfObject ?? metric.External) is not { } source) return null;
-        if (_extensions is null) return AdapterSample.None(Disabled);
+        if (_extensions is null) return AdapterSample.None("this client cannot reach metrics adapters");
         var api = metric.External is null ? "custom metrics API" : "external metrics API";
         var group = metric.External is null ? CustomGroup : ExternalGroup;
         var version = metric.External is null && _extensions.IsAggregated(group, "v1beta2") ? "v1beta2" : "v1beta1";

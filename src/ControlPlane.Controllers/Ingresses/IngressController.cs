@@ -55,7 +55,7 @@ internal static class IngressController
         var served = isEnabled ? BuiltInIngress.Select(world.All<IngressView>(), classes, settings) : [];
         var records = world.All<Lease>(BuiltInIngress.Namespace)
             .Where(lease => ClaimRecord.IsRecord(lease.Metadata.Namespace, lease.Metadata.Name)).ToList();
-        var claims = IngressClaims.Of(served, settings, served.Count > 0 ? world.All<Namespace>() : [], records);
+        var claims = IngressClaims.Of(served, served.Count > 0 ? world.All<Namespace>() : [], records);
         SyncRecords(plan, claims, records);
         memory.StartSweep();
         var statuses = new IngressStatuses(world, served, claims, memory);

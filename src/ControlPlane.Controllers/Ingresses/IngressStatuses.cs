@@ -88,7 +88,7 @@ internal sealed class IngressStatuses
 
         var policy = _claims.PolicyOf(ingress);
 
-        // A feature or another Ingress can lift a denial, which a reader of this Ingress alone cannot see.
+        // Another Ingress can lift a denial, which a reader of this Ingress alone cannot see.
         var isLifted = IngressPolicy.Of(ingress).Denials.Count > 0;
         if (!_hasOutdatedProxy && policy.Denials.Count == 0
             && (isLifted || _memory.WasSeen(ingress.Metadata.Uid, NotEnforced)))

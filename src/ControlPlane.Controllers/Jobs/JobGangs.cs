@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
@@ -15,7 +14,7 @@ internal static class JobGangs
     public static JobOutcome? CheckRestart(Job job, JobPodCounts counts, World world)
     {
         if (counts.FailedIndexes.Count == 0 || GroupOf(job) is not { } name) return null;
-        if (counts.Active.Any(pod => pod.IsBound) || !world.Settings.IsEnabled(ClusterFeature.WholeGangs)) return null;
+        if (counts.Active.Any(pod => pod.IsBound)) return null;
         if (world.Get<PodGroup>(job.Metadata.Namespace, name)?.Spec is not { EndsTogether: true } group) return null;
         if (job.Spec.Completions - counts.FailedIndexes.Count >= group.MinCount) return null;
 

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
@@ -23,7 +22,7 @@ public sealed class JobReconciler : IReconciler<Job>
     private const string ControllerName = "kubernetes.io/job-controller";
 
     public static Interest Interest => Interest.For<Job>().Owns<Pod>(DebounceInterval).Watches<Pod>(Adopters)
-        .Watches<PodGroup>().Watches<ConfigMap>();
+        .Watches<PodGroup>();
 
     public Plan Reconcile(Job resource, World world)
     {

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
@@ -54,8 +53,7 @@ internal sealed class SilenceDetector
             else _tainted.TryRemove(change.Latest.Name, out _);
         });
         Controller = new(context, "node-silence-controller", Period,
-            [Node.Resource, Pod.Resource, Lease.Resource, ConfigMap.Resource, ReplicaSet.Resource,
-                ReplicationController.Resource], Sweep);
+            [Node.Resource, Pod.Resource, Lease.Resource, ReplicaSet.Resource, ReplicationController.Resource], Sweep);
     }
 
     public SweepController Controller { get; }
@@ -64,13 +62,13 @@ internal sealed class SilenceDetector
     {
         var plan = new Plan();
         if (_sweep++ % (1 + (_agents.AgentCount - 1) / PingsPerSweepMax) != 0) return plan;
-        var isEnabled = _nodes.Cache.Count > 1 && world.Settings.IsEnabled(ClusterFeature.EarlyReplacement);
+        var hasOtherNodes = _nodes.Cache.Count > 1;
         var list = world.Get<Lease>(SuspectList.Key.Namespace, SuspectList.Key.Name);
         var alive = _alive.Keys.Where(name => _alive.TryRemove(name, out _)).ToHashSet();
 
         // In the first round, the results are those of an earlier term.
         var hasResults = ++_round > 1;
-        CountMisses(isEnabled && hasResults ? _agents.SilentNodes() : [], alive);
+        CountMisses(hasOtherNodes && hasResults ? _agents.SilentNodes() : [], alive);
         var suspects = FindSuspects(world);
         Publish(plan, list, suspects);
         foreach (var node in suspects.Where(node => IsConfirmed(node, list))) Taint(plan, node);
@@ -78,11 +76,11 @@ internal sealed class SilenceDetector
         {
             if (world.Get<Node>(null, name) is not { } node) continue;
             var isBack = alive.Contains(name) || hasResults && _agents.ResultOf(name) == PingResult.Responded;
-            if (isBack || !isEnabled) NodeLifecycle.Taint(plan, node, [.. OtherTaintsOf(node)]);
+            if (isBack || !hasOtherNodes) NodeLifecycle.Taint(plan, node, [.. OtherTaintsOf(node)]);
             else if (EarlyReplacement.SilenceOf(node) == EarlyReplacement.Unresponsive) Unready(plan, node, world);
         }
 
-        if (isEnabled) _agents.Ping(null);
+        if (hasOtherNodes) _agents.Ping(null);
         return plan;
     }
 

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -25,12 +24,11 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
     public static string Name => "persistentvolume-binder";
 
-    // A binding is final, so it must take into account the volumes, classes and features that preceded the claim.
+    // A binding is final, so it must take into account the volumes and classes that preceded the claim.
     public static Interest Interest => Interest.For<PersistentVolumeClaim>()
         .Watches<Pod>(ClaimsOf, waitForCache: true)
         .Watches<PersistentVolume>(Claimants).Watches<PersistentVolume>(waitForCache: true)
         .Watches<StorageClass>(WaitingFor).Watches<StorageClass>(waitForCache: true)
-        .Watches<ConfigMap>(waitForCache: true)
         .Watches<Node>();
 
     public Plan Reconcile(PersistentVolumeClaim resource, World world)
@@ -206,19 +204,14 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             return;
         }
 
-        if (ProvisioningErrorOf(claim, world) is { } reason)
+        if (VolumeFit.ProvisioningErrorOf(claim) is { } reason)
         {
             plan.Event(claim, "Warning", "ProvisioningFailed", reason);
-
-            // Enabling the feature triggers no reconcile.
-            if (claim.Spec.AccessModes.Contains("ReadWriteOncePod")) plan.RequeueAfter(TimeSpan.FromMinutes(1));
             return;
         }
 
         ProvisionDirectory(plan, claim, storageClass, world);
     }
-
-    private static bool SchedulesVolumes(World world) => world.Settings.IsEnabled(ClusterFeature.VolumeScheduling);
 
     private static PersistentVolume? FindVolume(PersistentVolumeClaim claim, World world)
     {
@@ -233,8 +226,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             return matching.Find(volume => claim.SelectedNode is null || volume.LocalNode is null);
         }
 
-        if (matching is [] || !VolumeFit.WaitsForScheduler(storageClass)
-            || (claim.SelectedNode is null && !SchedulesVolumes(world))) return matching.FirstOrDefault();
+        if (matching is [] || !VolumeFit.WaitsForScheduler(storageClass)) return matching.FirstOrDefault();
 
         // The scheduler reserves a volume, unless the pod got its node from an offer or from its spec.
         if (claim.Metadata.Annotations?.ContainsKey(ProvisionerAnnotation) == true
@@ -269,13 +261,6 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             plan.Event(claim, "Normal", "ExternalProvisioning", "Waiting for a volume to be created by the external "
                 + $"provisioner '{provisioner}'; check that it is running, or create a PersistentVolume");
         }
-    }
-
-    private static string? ProvisioningErrorOf(PersistentVolumeClaim claim, World world)
-    {
-        if (VolumeFit.ProvisioningErrorOf(claim) is { } error) return error;
-        return claim.Spec.AccessModes.Contains("ReadWriteOncePod") && !SchedulesVolumes(world)
-            ? "ReadWriteOncePod needs the feature volume-scheduling; enable it, or use ReadWriteOnce" : null;
     }
 
     private static void ProvisionDirectory(

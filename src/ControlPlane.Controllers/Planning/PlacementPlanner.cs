@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Text;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -38,7 +37,7 @@ public static class PlacementPlanner
     public static bool IsOptional(ResourceDescriptor kind) =>
         kind == CsiKinds.Drivers || kind == CsiKinds.Nodes || kind == CsiKinds.Capacities;
 
-    /// <summary>Lists all objects of <see cref="Kinds"/>, in that order, and then the feature switches.</summary>
+    /// <summary>Lists all objects of <see cref="Kinds"/>, in that order.</summary>
     public static async Task<List<ResourceObject>> ReadAsync(
         IResourceClient client, CancellationToken cancellationToken)
     {
@@ -54,15 +53,6 @@ public static class PlacementPlanner
                 // The plan then assumes that every node can attach every volume. Drivers need their capacities.
                 cluster.RemoveAll(item => IsOptional(item.Resource));
             }
-        }
-
-        try
-        {
-            cluster.Add(await client.GetAsync(ClusterFeature.Key, cancellationToken));
-        }
-        catch (ApiException absent) when (absent.Status.Code is 403 or 404)
-        {
-            // The plan then assumes that all disruption budgets hold.
         }
 
         return cluster;

@@ -46,7 +46,7 @@ internal sealed class EvictionWriter(ControllerContext context, UnschedulableRep
                 isDone &= await EvictAsync(state, victim, Claimant.Of(eviction.Pod), cancellationToken);
             }
 
-            await reports.ReportAsync(state, eviction.Pod, eviction.Reason, eviction.Pod.NodeName, cancellationToken);
+            await reports.ReportAsync(eviction.Pod, eviction.Reason, eviction.Pod.NodeName, cancellationToken);
         }
 
         foreach (var (task, victims) in decisions.TaskPreemptions)
@@ -125,12 +125,12 @@ internal sealed class EvictionWriter(ControllerContext context, UnschedulableRep
             ? "a higher priority pod" : $"a {claimant.Kind} of queue \"{claimant.Queue.Name}\"";
         var message = $"default-scheduler: preempting to accommodate {purpose}";
         List<(string Type, string Reason)> conditions = [("DisruptionTarget", PodPreemption.Reason)];
-        if (state.Features.MarksReclaimed && victim.Queue != claimant.Queue)
+        if (victim.Queue != claimant.Queue)
         {
             conditions.Add((Reclaiming.ReclaimedCondition, PodPreemption.Reason));
         }
 
-        var stopsGang = state.Features.KeepsGangsWhole && victim.Gang?.DisruptedWith is not null;
+        var stopsGang = victim.Gang?.DisruptedWith is not null;
         if (stopsGang)
         {
             conditions.Add((GangStop.Condition, victim.IsCompanion ? GangStop.MemberLost : PodPreemption.Reason));

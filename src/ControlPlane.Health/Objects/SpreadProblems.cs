@@ -50,7 +50,7 @@ internal static class SpreadProblems
         var other = cluster.Nodes.Take(nodesMax).FirstOrDefault(node => HasRoom(cluster, node, newest, current));
         if (other is null || CureOf(cluster, workload, pod, other) is not { } cure) return null;
         var reason = $"All {workload.Progress.Wanted} replicas run on {newest.NodeName}, so they fail with it. "
-            + $"{other.Metadata.Name} has room for one. Spreading needs the feature spread-replicas.";
+            + $"{other.Metadata.Name} has room for one.";
         return new ClusterProblem(workload.Item.Key, ProblemRank.AtRisk, "runs on a single node", reason, null, cure,
             pod.Metadata.CreationTimestamp);
     }

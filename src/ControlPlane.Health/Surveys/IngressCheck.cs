@@ -1,5 +1,4 @@
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
@@ -22,8 +21,6 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
         .OrderByDescending(ClusterSnapshot.TimeOf).ToLookup(one => one.InvolvedObject.Uid);
 
     private readonly Dictionary<string, IngressView> _owners = BuiltInIngress.OwnersOfHosts(served);
-
-    private ClusterSettings Settings { get; init; } = ClusterSettings.Absent;
 
     private List<Finding> Unserved { get; init; } = [];
 
@@ -50,7 +47,6 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
         var query = new ListQuery(null, FieldSelector: "involvedObject.kind=Ingress,type=Warning");
         return new(served, leases.Any(IngressPolicy.IsOutdatedProxy), await client.ListAsync<Event>(query, stop))
         {
-            Settings = settings,
             Unserved = [.. unserved],
         };
     }
@@ -87,7 +83,7 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
         var what = hasOutdatedProxy ? "will respond with 403 after the upgrade" : "responds with 403";
         bool IsOwnHost(string host) =>
             _owners.GetValueOrDefault(host)?.Metadata.Namespace == ingress.Metadata.Namespace;
-        return IngressPolicy.Of(ingress, Settings, IsOwnHost).Denials
+        return IngressPolicy.Of(ingress, IsOwnHost).Denials
             .Select(denial => About(ingress, $"{what}: {denial}", AnnotationProblem.DenialRemedy));
     }
 }

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Rules;
 using ControlPlane.Client;
@@ -12,17 +11,11 @@ namespace ControlPlane.IngressProxy.Messages;
 /// <param name="tcpBalancers">They pass a visitor's headers on unchecked, and so are never trusted.</param>
 internal sealed class ForwardedHeaders(IReadOnlyList<IPNetwork> trusted, IReadOnlyList<IPNetwork> tcpBalancers)
 {
-    /// <summary>Whether a TCP balancer's visitors are served only with a PROXY protocol header.</summary>
-    public bool RequiresProxyHeader { get; init; }
-
-    public static ForwardedHeaders Of(IEnumerable<IngressClassView> classes, ClusterSettings settings)
+    public static ForwardedHeaders Of(IEnumerable<IngressClassView> classes)
     {
         var builtIn = classes.Where(one => one.IsBuiltIn).ToList();
         return new(
-            RangesIn(IngressClassView.TrustedProxiesAnnotation), RangesIn(IngressClassView.ProxyProtocolAnnotation))
-        {
-            RequiresProxyHeader = settings.IsEnabled(ClusterFeature.StrictBalancers),
-        };
+            RangesIn(IngressClassView.TrustedProxiesAnnotation), RangesIn(IngressClassView.ProxyProtocolAnnotation));
 
         List<IPNetwork> RangesIn(string annotation) =>
         [
@@ -43,7 +36,7 @@ internal sealed class ForwardedHeaders(IReadOnlyList<IPNetwork> trusted, IReadOn
     /// </summary>
     public bool LacksProxyHeader(HttpContext context)
     {
-        if (!RequiresProxyHeader || tcpBalancers.Count == 0) return false;
+        if (tcpBalancers.Count == 0) return false;
         if (context.Features.Get<MissingProxyHeader>() is null) return false;
         var request = context.Request;
         return !HttpMethods.IsGet(request.Method) || !request.Headers.ContainsKey(RouteProbe.Header);

@@ -5,7 +5,7 @@ namespace ControlPlane.IngressProxy.Routing;
 
 /// <summary>One path of an Ingress, or its default backend.</summary>
 /// <param name="Access">Null if the Ingress is open to everyone.</param>
-/// <param name="Routing">Null if it has no such rules, or their feature is off.</param>
+/// <param name="Routing">Null if it has no such rules.</param>
 internal sealed record ProxyRoute(string? Namespace, IngressServiceBackend? Backend, Lazy<Upstream> Upstream,
     IngressPolicy? Access, RoutingRules? Routing, MessageRules? Messages)
 {

@@ -7,12 +7,6 @@ namespace ControlPlane.Scheduler.Preemption;
 /// <summary>The pods, offers and disruption budgets that a victim search reads.</summary>
 public interface IVictimSource
 {
-    /// <summary>Whether a pod within a guarantee may violate the budgets of others as a last resort.</summary>
-    bool GuaranteeOverridesBudgets { get; }
-
-    /// <summary>Whether a replica prefers a node without another, even if that takes more victims.</summary>
-    bool SpreadsReplicas { get; }
-
     /// <summary>Adds the holders of a node's capacity to a list. Those that cannot be victims may be omitted.</summary>
     void AddHoldersOn(int row, List<VictimCandidate> holders);
 

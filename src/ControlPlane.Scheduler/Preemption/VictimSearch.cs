@@ -103,7 +103,7 @@ public sealed class VictimSearch
     private byte[]? RowsApartFromReplicas(byte[] rows, RowCosts costs, int best)
     {
         var affinity = _rule.Pod.Class.Affinity;
-        if (!_source.SpreadsReplicas || affinity.HasOwnPreferences) return null;
+        if (affinity.HasOwnPreferences) return null;
         if (affinity.Replicas?.IsOn(best) != true) return null;
         byte[]? apart = null;
         var violationCount = VictimCosts.ViolationsIn(costs[best].Rank);
@@ -203,10 +203,7 @@ public sealed class VictimSearch
     {
         protectedCount = 0;
         if (_set.Choose(_onNode, _underLimit, mayViolateBudgets: false) is { } allowed) return allowed;
-        if (_set.Obstacle != Obstacle.Budget || _rule.Guarantee is null || !_source.GuaranteeOverridesBudgets)
-        {
-            return null;
-        }
+        if (_set.Obstacle != Obstacle.Budget || _rule.Guarantee is null) return null;
 
         var victims = _set.Choose(UnprotectedFirst(_onNode), UnprotectedFirst(_underLimit), mayViolateBudgets: true);
         var within = new List<VictimCandidate>();

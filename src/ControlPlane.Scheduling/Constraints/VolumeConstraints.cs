@@ -34,17 +34,6 @@ internal sealed class VolumeConstraints(
     /// <summary>Incremented whenever the constraints of a pod may have changed.</summary>
     public long Version { get; private set; }
 
-    /// <summary>Whether <c>ReadWriteOncePod</c> is enforced.</summary>
-    public bool EnforcesSinglePod
-    {
-        get;
-        set
-        {
-            if (field != value) Invalidate();
-            field = value;
-        }
-    }
-
     public static bool HasClaims(Pod pod) =>
         pod.Spec.Volumes.Any(volume => volume is not { PersistentVolumeClaim: null, Ephemeral: null });
 
@@ -120,8 +109,8 @@ internal sealed class VolumeConstraints(
 
     private string? NodeOf(PersistentVolumeClaim claim) => Storage.VolumeOf(claim)?.LocalNode ?? claim.SelectedNode;
 
-    private bool IsSinglePod(PersistentVolumeClaim claim) =>
-        EnforcesSinglePod && claim.Spec.AccessModes.Contains("ReadWriteOncePod");
+    private static bool IsSinglePod(PersistentVolumeClaim claim) =>
+        claim.Spec.AccessModes.Contains("ReadWriteOncePod");
 
     private string? ConflictOf(PersistentVolumeClaim claim, Pod pod) => IsSinglePod(claim)
         && _users.Of(pod.Metadata.Namespace, claim.Metadata.Name)

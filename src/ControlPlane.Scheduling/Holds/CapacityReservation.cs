@@ -13,8 +13,8 @@ namespace ControlPlane.Scheduling.Holds;
 internal sealed class CapacityReservation(ClusterState state)
 {
     /// <summary>
-    /// After this time the reservation is released, so that another gang gets a turn and idle capacity is used. A
-    /// lasting one counts from its last progress, and gets more time after each stall.
+    /// After this time without progress, the reservation is released, so that another gang gets a turn and idle
+    /// capacity is used. It gets more time after each stall.
     /// </summary>
     public static readonly TimeSpan ReservationTimeout = TimeSpan.FromMinutes(5);
 
@@ -68,7 +68,7 @@ internal sealed class CapacityReservation(ClusterState state)
         LastingPods LastingPodsFor(ScheduledPod pod, StallKey key)
         {
             var isGang = pod.Unit.IsGang;
-            var outlastedAt = state.Features.HasLastingReservations ? _stalls.Of(key).OutlastedAt : null;
+            var outlastedAt = _stalls.Of(key).OutlastedAt;
             if (lastingPods.TryGetValue((isGang, outlastedAt), out var known)) return known;
             return lastingPods[(isGang, outlastedAt)] = new(state, isGang, outlastedAt);
         }
@@ -115,8 +115,6 @@ internal sealed class CapacityReservation(ClusterState state)
     // Also notes any progress.
     private bool HasExpired(Attempt attempt)
     {
-        var isLasting = state.Features.HasLastingReservations;
-        if (!isLasting) return state.Uptime - attempt.ProgressAt >= ReservationTimeout;
         var missing = ReservedCapacity.MissingShareIn(state);
         attempt.IsDisplaced = missing > attempt.LeastMissing;
         if (missing < attempt.LeastMissing)
@@ -132,11 +130,7 @@ internal sealed class CapacityReservation(ClusterState state)
 
     private void Expire()
     {
-        if (state.Features.HasLastingReservations && _attempt is { } attempt)
-        {
-            _stalls.Add(attempt.Key, attempt.LastAssignedAt, attempt.IsDisplaced);
-        }
-
+        if (_attempt is { } attempt) _stalls.Add(attempt.Key, attempt.LastAssignedAt, attempt.IsDisplaced);
         _attempt = null;
         new PodHold(state, [.. state.Reserving]).Release();
     }
@@ -198,7 +192,7 @@ internal sealed class CapacityReservation(ClusterState state)
             }
         }
 
-        var guarantee = state.IsolatesTenants ? state.Queues.Tree.FindGuarantee(first.Queue.Node, requested) : null;
+        var guarantee = state.Queues.Tree.FindGuarantee(first.Queue.Node, requested);
         foreach (var (pod, row) in places)
         {
             pods[pod].Guarantee = guarantee?.Name;

@@ -32,7 +32,6 @@ internal sealed class LastingPods(ClusterState state, bool isForGang, long? outl
     /// <summary>Returns how much of a queue's limit will not become free.</summary>
     public double Under(QueueNode limited, int resource)
     {
-        if (!state.Features.HasLastingReservations) return 0;
         if (_underLimit.TryGetValue((limited, resource), out var known)) return known;
         return _underLimit[(limited, resource)] = state.Queues.All.Where(queue => limited.Contains(queue.Node))
             .SelectMany(queue => queue.Assigned).Where(Includes)
@@ -45,9 +44,8 @@ internal sealed class LastingPods(ClusterState state, bool isForGang, long? outl
         // Termination can be endless too: a grace period has no upper bound, and a pod on a lost node never exits.
         if (pod.AssignedAt <= outlastedAt) return true;
         if (pod.IsTerminating) return false;
-        var isOutlasting = pod.IsService && (!isForGang || outlastedAt is not null);
-        if (state.Features.HasLastingReservations && isOutlasting) return true;
-        if (!pod.IsService || pod.Pod.As<Pod>().Metadata.ControllerRef is not { } owner) return false;
-        return !isForGang || owner.Kind == "DaemonSet";
+        if (!pod.IsService) return false;
+        if (!isForGang || outlastedAt is not null) return true;
+        return pod.Pod.As<Pod>().Metadata.ControllerRef?.Kind == "DaemonSet";
     }
 }

@@ -102,7 +102,7 @@ internal sealed class PodHold(ClusterState state, List<ScheduledPod> pods, Gang?
     // The first victim to exit can free enough for all replicas, whose own victims would then have stopped in vain.
     private bool WouldJoinReplica(ScheduledPod pod)
     {
-        if (!state.Features.RefinesVictims || _isReservation) return false;
+        if (_isReservation) return false;
         if (pod.Class.Affinity.Replicas is not { } replicas) return false;
         return state.Preview(pod.Class) is var row and not BestFit.None && replicas.IsOn(row);
     }

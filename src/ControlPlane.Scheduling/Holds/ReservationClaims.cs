@@ -34,8 +34,7 @@ internal static class ReservationClaims
     private static bool IsBehindHolder(ClusterState state, PreemptingPod pod)
     {
         var holder = state.Reserving.First();
-        return state.Features.HasLastingReservations && pod.Queue == holder.Queue.Node && !pod.IsService
-            && !pod.Outranks(holder.Priority, holder.IsCritical);
+        return pod.Queue == holder.Queue.Node && !pod.IsService && !pod.Outranks(holder.Priority, holder.IsCritical);
     }
 
     private static ImmutableArray<ResourceAmount> Including(

@@ -22,10 +22,7 @@ internal sealed class ReservationLine(ClusterState state)
         var gangs = state.Gangs.All.Where(gang => gang.IsReady).Select(gang => gang.First!)
             .Where(pod => pod.Queue.Node is not null && include(pod))
             .Where(pod => !(HasRivalAhead(pod) || HasColleagueAhead(pod)) || IsOvertaken(pod, served));
-        var queues = state.Features.HasLastingReservations
-            ? state.Queues.All
-            : state.Queues.All.Except(state.Revocable.Queues);
-        return gangs.Concat(queues.SelectMany(queue => OvertakenIn(queue, served)).Where(include));
+        return gangs.Concat(state.Queues.All.SelectMany(queue => OvertakenIn(queue, served)).Where(include));
     }
 
     /// <summary>Orders candidates by their place, then by their queues' tiers and turns, then as in a queue.</summary>
@@ -51,7 +48,7 @@ internal sealed class ReservationLine(ClusterState state)
         if (queue.Waiting.Count == 0 || queue.Node is null) return [];
         var since = queue.LastPlacement?.Sequence ?? 0;
         var later = served.FindAll(other => other.LastPlacement?.Sequence > since && MayPrecede(queue, other));
-        if (state.Features.HasLastingReservations && queue.LastPlacement is not null) later.Add(queue);
+        if (queue.LastPlacement is not null) later.Add(queue);
         if (later.Count == 0) return [];
         return queue.Waiting.Where(pod => !pod.Unit.IsGang).DistinctBy(pod => (pod.Class, pod.Submitter))
             .Where(pod => state.Promotion.FindBlockingNode(pod) is null)
@@ -90,7 +87,7 @@ internal sealed class ReservationLine(ClusterState state)
     private bool IsInWayOf(PodPlacement placement, ScheduledPod pod)
     {
         var limited = state.Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests)?.Queue;
-        if (state.Features.HasLastingReservations && limited?.Contains(placement.Pod.Queue.Node) == true) return true;
+        if (limited?.Contains(placement.Pod.Queue.Node) == true) return true;
         var isGang = pod.Unit.IsGang;
         return (isGang || limited is null) && pod.Class.IsAdmittedBy(state.Nodes, placement.Row);
     }
@@ -125,7 +122,6 @@ internal sealed class ReservationLine(ClusterState state)
     // A Job creates its next pod only when one finishes, so its queue can have a backlog without a pending pod.
     private IEnumerable<(QueueNode Queue, PodClass Class)> RunningRivalsOf(PodClass wanted)
     {
-        if (!state.Features.HasLastingReservations) yield break;
         foreach (var queue in state.Queues.All)
         {
             if (queue is not { Node: { } node, LastPlacement.Pod: { IsService: false, NodeName: not null } last })

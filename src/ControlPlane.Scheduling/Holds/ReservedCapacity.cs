@@ -81,7 +81,6 @@ internal static class ReservedCapacity
     /// <summary>Returns the holder's latest start, if the reservation lasts until then. Otherwise null.</summary>
     public static DateTimeOffset? PromisedStartIn(ClusterState state)
     {
-        if (!state.Features.HasLastingReservations) return null;
         if (new CapacityForecast(state).StartOfHolder() is not { } start) return null;
         return start - state.History.ReservedSince <= TimeLimits.HorizonOf(state) ? start : null;
     }

@@ -31,14 +31,13 @@ internal static class GraceCap
         (pod.CutGraceSeconds ?? pod.Pod.As<Pod>().Metadata.DeletionGracePeriodSeconds) > seconds;
 
     private static IEnumerable<GraceCut> BeyondMaximum(ClusterState state) =>
-        from pod in state.Features.BoundsGracePeriods ? state.Terminating : []
+        from pod in state.Terminating
         where pod.Queue.RunTimeMaxSeconds is not null && !pod.IsService && Exceeds(pod, RunTimeLimits.GraceSecondsMax)
         select new GraceCut(pod, RunTimeLimits.GraceSecondsMax, $"queue \"{pod.Queue.Name}\" has a maximum run time");
 
     /// <summary>Returns the terminating borrowers whose grace period a guaranteed pod is waiting out.</summary>
     private static List<GraceCut> OfBorrowers(ClusterState state)
     {
-        if (!(state.IsolatesTenants || state.Reclaims)) return [];
         var tree = state.Queues.Tree;
         var slow = state.Terminating.Where(pod => Exceeds(pod, Seconds)
             && tree.FindGuarantee(pod.Queue.Node, pod.Class.Requests, isAllocated: true) is null).ToList();

@@ -8,21 +8,18 @@ namespace ControlPlane.Scheduling.Preemption;
 /// </summary>
 /// <param name="preemptor">The preempting pod.</param>
 /// <param name="hasBudget">Returns whether a disruption budget covers a pod.</param>
-/// <param name="isAcrossQueues">If false, another queue preempts only the pods that it needs.</param>
 /// <remarks>
 /// Between queues, the rule judges only the victim itself. As one large victim, an endless gang could keep the pool.
 /// </remarks>
-internal sealed class GroupVictims(PreemptingPod preemptor, Func<ScheduledPod, bool> hasBudget, bool isAcrossQueues)
+internal sealed class GroupVictims(PreemptingPod preemptor, Func<ScheduledPod, bool> hasBudget)
 {
     private readonly Dictionary<Gang, (bool MayEnd, bool HasBudget)> _known = [];
 
     /// <summary>Returns whether other pods must be preempted with this one.</summary>
-    public bool Has(ScheduledPod pod) =>
-        pod is { Phase: SchedulingPhase.Bound, Gang.DisruptedWith: not null }
-        && (isAcrossQueues || pod.Queue.Node == preemptor.Queue);
+    public static bool Has(ScheduledPod pod) => pod is { Phase: SchedulingPhase.Bound, Gang.DisruptedWith: not null };
 
     /// <summary>Returns the pod and those that must be preempted with it.</summary>
-    public IEnumerable<ScheduledPod> With(ScheduledPod pod) =>
+    public static IEnumerable<ScheduledPod> With(ScheduledPod pod) =>
         Has(pod) ? pod.Gang!.DisruptedWith!.Assigned.Where(other => !other.IsTerminating) : [pod];
 
     /// <summary>Returns whether all pods that must be preempted with this one are eligible victims.</summary>

@@ -86,13 +86,10 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
     /// <summary>Nominates the pod for which <see cref="Preempt"/> was called last.</summary>
     public void Nominate(ScheduledPod pod, SearchResult result)
     {
-        pod.Guarantee = GuaranteeOf(result);
+        pod.Guarantee = result.Rule.Guarantee?.Name;
         _trials[^1].Nominate(pod, result.Found!.Row);
         Nominated.Add(pod);
     }
-
-    /// <summary>Returns the name of the guarantee that caps the victims' grace periods, or null.</summary>
-    public string? GuaranteeOf(SearchResult result) => state.IsolatesTenants ? result.Rule.Guarantee?.Name : null;
 
     /// <summary>Makes the changes so far final.</summary>
     public void Commit()
@@ -119,7 +116,7 @@ internal sealed class PreemptionPass(ClusterState state, PreemptionHistory histo
 
     private void Evict(Trial trial, SearchResult result, VictimCandidate victim, List<ScheduledPod> evicted)
     {
-        foreach (var pod in result.Source.Groups.With((ScheduledPod)victim.Holder).ToList())
+        foreach (var pod in GroupVictims.With((ScheduledPod)victim.Holder).ToList())
         {
             var app = Apps.Of(pod);
             app?.Count -= 1;

@@ -3,7 +3,7 @@ using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Preemption;
 
-// The searches that the feature `reclaim` adds. They follow Choose, and each may do as much work.
+// The searches for frameworks and borrowers. They follow Choose, and each may do as much work.
 internal sealed partial class VictimSelector
 {
     // A task's priority is unknown until it is launched, so a framework preempts nothing in its own queue.
@@ -31,7 +31,7 @@ internal sealed partial class VictimSelector
             }
 
             var nomination = new TaskNomination(
-                framework, task.Class, state.Nodes.AttributesOf(found.Row)!.Name, Pass.GuaranteeOf(result));
+                framework, task.Class, state.Nodes.AttributesOf(found.Row)!.Name, result.Rule.Guarantee?.Name);
             chosen.Add(new(nomination, Pass.Preempt(result)));
             state.Nominations.Add(nomination);
             Record(state, record, null);

@@ -118,7 +118,7 @@ internal sealed partial class VictimSelector
         var isLifted = ReservationClaims.TryLiftOwn(state, trial, pod, GangSizeMax);
 
         // Pods of its size may have failed only because of that reservation.
-        if (isLifted && state.Features.RefinesVictims) _failedSizes.Clear();
+        if (isLifted) _failedSizes.Clear();
         var failure = pod.Unit.Gang is { } gang
             ? TryPreemptFor(state, gang, decisions) : TryPreemptFor(state, pod, decisions);
         if (failure?.Obstacle < Obstacle.Reservation && !pod.Unit.IsGang && ReservedCapacity.Blocks(state, pod))

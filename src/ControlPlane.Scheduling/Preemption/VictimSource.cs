@@ -22,17 +22,13 @@ internal sealed class VictimSource : IVictimSource
         _state = state;
         _preemptor = preemptor;
         _pass = pass;
-        Groups = new(preemptor, pod => state.Budgets.Of(pod.Pod.As<Pod>()).Any(), state.Features.KeepsGangsWhole);
+        Groups = new(preemptor, pod => state.Budgets.Of(pod.Pod.As<Pod>()).Any());
     }
 
     public GroupVictims Groups { get; }
 
     /// <summary>Whether offers can be rescinded. Frameworks would otherwise take them from each other.</summary>
     public bool IncludesOffers { get; init; }
-
-    public bool GuaranteeOverridesBudgets => _state.IsolatesTenants;
-
-    public bool SpreadsReplicas => _state.Features.RefinesVictims;
 
     public void AddHoldersOn(int row, List<VictimCandidate> holders)
     {
@@ -62,8 +58,8 @@ internal sealed class VictimSource : IVictimSource
     {
         if (!HasBudget(candidate)) return null;
         var all = chosen.Where(one => one.Kind == HolderKind.Running)
-            .SelectMany(one => Groups.With((ScheduledPod)one.Holder)).ToHashSet();
-        foreach (var pod in Groups.With((ScheduledPod)candidate.Holder))
+            .SelectMany(one => GroupVictims.With((ScheduledPod)one.Holder)).ToHashSet();
+        foreach (var pod in GroupVictims.With((ScheduledPod)candidate.Holder))
         {
             if (!all.Add(pod)) continue;
             foreach (var budget in _state.Budgets.Of(pod.Pod.As<Pod>()))
@@ -78,7 +74,7 @@ internal sealed class VictimSource : IVictimSource
     /// <summary>Returns whether a disruption budget covers a running pod or its group.</summary>
     private bool HasBudget(VictimCandidate candidate) =>
         candidate is { Kind: HolderKind.Running, Holder: ScheduledPod pod }
-        && (Groups.Has(pod) ? Groups.HaveBudget(pod) : _state.Budgets.Of(pod.Pod.As<Pod>()).Any());
+        && (GroupVictims.Has(pod) ? Groups.HaveBudget(pod) : _state.Budgets.Of(pod.Pod.As<Pod>()).Any());
 
     private static bool Covers(PodDisruptionBudget budget, ScheduledPod pod) =>
         budget.Metadata.Namespace == pod.Pod.Namespace && budget.Covers(pod.Pod.As<Pod>().Metadata.Labels);
@@ -101,10 +97,10 @@ internal sealed class VictimSource : IVictimSource
             IsCritical = pod.IsCritical,
             Gpus = pod.Gpus,
             Sets = pod.Class.Affinity.Sets,
-            CompanionCount = Groups.Has(pod) ? pod.Gang!.DisruptedWith!.AssignedCount - 1 : 0,
+            CompanionCount = GroupVictims.Has(pod) ? pod.Gang!.DisruptedWith!.AssignedCount - 1 : 0,
             UnitSize = _preemptor.IsService ? 1 : GangTurns.UnitSizeOf(_state, pod),
             KeepsTurn = !_preemptor.IsService && TimeLimits.IsWithinMaximum(pod, _state.Usage.Now),
-            Loss = kind > HolderKind.Nomination && _state.Features.RefinesVictims ? LossOf(pod) : VictimLoss.Replaced,
+            Loss = kind > HolderKind.Nomination ? LossOf(pod) : VictimLoss.Replaced,
             App = kind > HolderKind.Nomination ? _pass.Apps.Of(pod) : null,
         };
     }

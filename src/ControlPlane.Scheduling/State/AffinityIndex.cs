@@ -38,9 +38,6 @@ internal sealed class AffinityIndex(NodeTable nodes)
     /// <summary>The number of distinct selections and references to them, including unused ones.</summary>
     public int Count => _selections.Count + _referrerCount + _replicas.Count;
 
-    /// <summary>Whether replicas are spread by default. After a change, every pod must be reclassified.</summary>
-    public bool SpreadsReplicas { get; set; }
-
     /// <summary>
     /// Returns whether the pods of the first namespace ignore the required anti-affinity of those of the second.
     /// </summary>
@@ -110,7 +107,7 @@ internal sealed class AffinityIndex(NodeTable nodes)
         var profile = new ProfileBuilder(this, nodes, pod, constraints);
         profile.AddGangs(gang);
         profile.AddSpreads();
-        if (SpreadsReplicas) profile.AddReplicas();
+        profile.AddReplicas();
         if (pod.Spec.Affinity?.PodAffinity is { } affinity) profile.AddAffinity(affinity);
         if (pod.Spec.Affinity?.PodAntiAffinity is { } antiAffinity) profile.AddAntiAffinity(antiAffinity);
         if (_selections.Count > 0) profile.AddTermsOfOtherPods();

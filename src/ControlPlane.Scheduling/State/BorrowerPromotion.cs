@@ -16,8 +16,7 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
     /// <summary>Lets all pods be tried again if capacity was freed since the last <see cref="AfterRounds"/>.</summary>
     public void BeforeRounds()
     {
-        var isStale = _availabilityVersion != state.Nodes.AvailabilityVersion;
-        if (!state.Features.PromotesBorrowers || isStale) _heldBack.Clear();
+        if (_availabilityVersion != state.Nodes.AvailabilityVersion) _heldBack.Clear();
     }
 
     /// <summary>Keeps pods held back, although taking placements back has counted as freeing capacity.</summary>
@@ -41,7 +40,7 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
     /// <summary>Returns whether <see cref="Protect"/> would take back a pending pod's placement on a row.</summary>
     public bool WouldDisplace(ScheduledPod pod, int row)
     {
-        if (!state.Features.PromotesBorrowers || !state.Queues.Tree.HasRevocableUsage) return false;
+        if (!state.Queues.Tree.HasRevocableUsage) return false;
         var trial = new Trial(state);
         trial.Nominate(pod, row);
         var displaces = state.Revocable.DisplacedBy(pod).Count > 0;
@@ -54,7 +53,7 @@ internal sealed class BorrowerPromotion(ClusterState state, RoundPlacer placer)
     /// <returns>Whether any was taken back, so that another round may place more.</returns>
     public bool Protect(List<ScheduledPod> placed)
     {
-        if (!state.Features.PromotesBorrowers || !state.Queues.Tree.HasRevocableUsage) return false;
+        if (!state.Queues.Tree.HasRevocableUsage) return false;
         var takenBack = new List<(ScheduledPod Pod, string NodeName)>();
         var hasPromoted = false;
         // The last in its queue's order yields first. A gang cannot give up one of its pods.

@@ -48,7 +48,7 @@ internal sealed partial class ClusterState
     /// <summary>Updates <see cref="TurnOrder.Reserved"/>. Call it before a round.</summary>
     public void RefreshTurns()
     {
-        var queue = Features.HasLastingReservations ? Reserving.FirstOrDefault()?.Queue.Node : null;
+        var queue = Reserving.FirstOrDefault()?.Queue.Node;
         Queues.Tree.Turns.Reserved = queue is null ? null : (queue, ScheduledPod.RequestsOf(Reserving));
     }
 }

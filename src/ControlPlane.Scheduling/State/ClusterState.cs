@@ -1,4 +1,3 @@
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -55,7 +54,7 @@ internal sealed partial class ClusterState
         Gangs = new(Nodes);
         GangFailures = new(this);
         Queues = new(Nodes);
-        _classes.AffinityTerms.IsExempt = (own, other) => IsolatesTenants && Queues.HasGuaranteeAgainst(own, other);
+        _classes.AffinityTerms.IsExempt = Queues.HasGuaranteeAgainst;
         Frameworks = new(Nodes);
         Offers = new(Nodes, Queues, Frameworks);
         Nominations = new(this);
@@ -86,7 +85,7 @@ internal sealed partial class ClusterState
 
     /// <summary>Differs after every change that can let a failed victim search succeed.</summary>
     public object SearchVersion => (Checkpoint, Nodes.CapacityVersion, Budgets.Version, Offers.Version, Queues.Tree,
-        IsolatesTenants, GangTurns.PeriodOf(this));
+        GangTurns.PeriodOf(this));
 
     /// <summary>The versions that <see cref="Trial"/> resets.</summary>
     public (long Availability, long Holders) Checkpoint
@@ -102,20 +101,6 @@ internal sealed partial class ClusterState
     public SearchLog Searches { get; } = new();
 
     public BudgetMap Budgets { get; } = new();
-
-    /// <summary>Whether <see cref="ClusterFeature.TenantIsolation"/> is enabled.</summary>
-    public bool IsolatesTenants { get; private set; }
-
-    /// <summary>Whether <see cref="ClusterFeature.Reclaim"/> is enabled.</summary>
-    public bool Reclaims { get; private set; }
-
-    public SchedulerFeatures Features { get; private set; }
-
-    /// <summary>Whether the API accepts the fields of version level 7.</summary>
-    public bool HasLevel7 => Features.AllowsLevel7 && StoredUsage.VersionFloor >= 7;
-
-    /// <summary>Whether the fields of version level 8 may be written.</summary>
-    public bool HasLevel8 => Features.AllowsLevel8 && StoredUsage.VersionFloor >= 8;
 
     /// <summary>The highest <see cref="ScheduledPod.AssignedAt"/> so far.</summary>
     public long LastAssignedAt => _lastArrival;
@@ -135,8 +120,7 @@ internal sealed partial class ClusterState
     public StoredUsage StoredUsage { get; }
 
     /// <summary>The frameworks whose unmet demand counts in their queues.</summary>
-    public IEnumerable<ScheduledFramework> Demanding =>
-        Reclaims ? Frameworks.All.Where(framework => framework.DemandCount > 0) : [];
+    public IEnumerable<ScheduledFramework> Demanding => Frameworks.All.Where(framework => framework.DemandCount > 0);
 
     public GangMap Gangs { get; }
 
@@ -172,7 +156,6 @@ internal sealed partial class ClusterState
         else if (kind == Offer.Resource.Kind) Offers.Apply(change);
         else if (kind == PodDisruptionBudget.Resource.Kind) Budgets.Apply(change);
         else if (kind == PodGroup.Resource.Kind || kind == CompositePodGroup.Resource.Kind) ApplyGroup(change);
-        else if (kind == ConfigMap.Resource.Kind) SetFeatures(change.New);
         else if (kind == Namespace.Resource.Kind)
         {
             Queues.Apply(change);
@@ -184,26 +167,8 @@ internal sealed partial class ClusterState
         }
     }
 
-    /// <param name="switches">The ConfigMap <see cref="ClusterFeature.Key"/>, or null.</param>
-    public void SetFeatures(ResourceObject? switches)
-    {
-        var settings = ClusterSettings.Of(switches?.As<ConfigMap>());
-        Features = new(settings);
-        var reclaimed = Reclaims;
-        IsolatesTenants = settings.IsEnabled(ClusterFeature.TenantIsolation);
-        Reclaims = settings.IsEnabled(ClusterFeature.Reclaim);
-        _classes.SpreadsReplicas = settings.IsEnabled(ClusterFeature.SpreadReplicas);
-        _classes.BalancesServices = settings.IsEnabled(ClusterFeature.BalanceServices);
-        StoredUsage.IsEnabled = settings.IsEnabled(ClusterFeature.VersionLevel6);
-        var heldOrphans = Queues.HoldsOrphans;
-        Queues.HoldsOrphans = settings.IsEnabled(ClusterFeature.QueueParents);
-        Volumes?.EnforcesSinglePod = settings.IsEnabled(ClusterFeature.VolumeScheduling);
-        if (Reclaims != reclaimed || Queues.HoldsOrphans != heldOrphans) _version++;
-    }
-
     /// <summary>Returns the queue whose guarantee a pending pod can enforce against borrowers, or null.</summary>
-    public QueueNode? GuaranteeOf(ScheduledPod pod) =>
-        IsolatesTenants ? Queues.Tree.FindGuarantee(pod.Queue.Node, pod.Class.Requests) : null;
+    public QueueNode? GuaranteeOf(ScheduledPod pod) => Queues.Tree.FindGuarantee(pod.Queue.Node, pod.Class.Requests);
 
     /// <summary>
     /// Recomputes the state that depends on queues, namespaces, claims and inter-pod affinity. Call once after a batch

@@ -54,7 +54,7 @@ internal sealed class GangFailures(ClusterState state)
     {
         foreach (var (gang, hasFailed) in _losses)
         {
-            if (!state.Features.KeepsGangsWhole || gang.DisruptedWith is not { } whole) continue;
+            if (gang.DisruptedWith is not { } whole) continue;
             var path = gang.SelfAndAncestors.TakeWhile(part => part != whole.Parent);
             if (hasFailed || path.Any(part => part.IsPartial)) Stop(whole);
             foreach (var part in whole.SelfAndDescendants)

@@ -15,14 +15,11 @@ internal static class GangTurns
 
     /// <summary>Changes once a minute while there are gangs, so that the end of a turn is noticed.</summary>
     public static long PeriodOf(ClusterState state) =>
-        state.Features.HasLastingReservations && state.Gangs.All.Count > 0
-        ? state.Usage.Now.UtcTicks / TimeSpan.TicksPerMinute
-        : 0;
+        state.Gangs.All.Count > 0 ? state.Usage.Now.UtcTicks / TimeSpan.TicksPerMinute : 0;
 
     /// <summary>Returns how many pods a queue loses with this one, if an equal queue's Job claims it.</summary>
     public static int UnitSizeOf(ClusterState state, ScheduledPod pod)
     {
-        if (!state.Features.HasLastingReservations) return 1;
         if (pod.Gang is not { Group: not null } gang || pod.IsService) return 1;
         if (pod.IsPending) return pod.Unit.Gang?.Held.Count ?? 1;
         if (gang.AssignedCount > gang.MinCount) return 1;

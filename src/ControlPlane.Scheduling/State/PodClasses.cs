@@ -33,23 +33,12 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
     private readonly WeakReference<PodSpec?> _lastSpec = new(null);
     private int _specCount;
     private long _keyChars;
-    private bool _isBalancing;
 
     // The table's NamedResourceCount when a request was first left out for lack of a column.
     private int? _omittedAt;
 
-    /// <summary>
-    /// Whether a resource that a class omits may have a column now, or a placement rule was switched.
-    /// <see cref="Clear"/> resets it.
-    /// </summary>
-    public bool IsStale => _omittedAt < table.NamedResourceCount || SpreadsReplicas != AffinityTerms.SpreadsReplicas
-        || BalancesServices != _isBalancing;
-
-    /// <summary>Whether replicas are spread by default. It takes effect at the next <see cref="Clear"/>.</summary>
-    public bool SpreadsReplicas { get; set; }
-
-    /// <summary>Whether services prefer emptier nodes. It takes effect at the next <see cref="Clear"/>.</summary>
-    public bool BalancesServices { get; set; }
+    /// <summary>Whether a resource that a class omits may have a column now. <see cref="Clear"/> resets it.</summary>
+    public bool IsStale => _omittedAt < table.NamedResourceCount;
 
     /// <summary>The inter-pod affinity index. Changes to it can move pods to other classes.</summary>
     public AffinityIndex AffinityTerms { get; } = new(table);
@@ -59,9 +48,7 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
     {
         _classes.Clear();
         _omittedAt = null;
-        _isBalancing = BalancesServices;
         AffinityTerms.Clear();
-        AffinityTerms.SpreadsReplicas = SpreadsReplicas;
     }
 
     /// <param name="gang">The pod's gang, or null.</param>
@@ -86,7 +73,7 @@ internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = nu
         var neighbors = AffinityTerms.Of(pod, constraints, gang, out var relations);
         var key = written + KeyOf(volumes) + relations + (nominated is null ? "" : $"\nnominated {nominated}");
         if (volumes?.VolumeFilter is not null) key += $"\nfilter {pod.Metadata.Uid} {claims!.Version}";
-        var isBalanced = _isBalancing && Spreading.IsBalanced(pod);
+        var isBalanced = Spreading.IsBalanced(pod);
         if (isBalanced) key += "\nbalanced";
         var newBytes = volumes is null || isBalanced ? 0 : NewLocalBytesOf(pod);
         if (newBytes > 0) key += $"\nstorage {newBytes}";

@@ -28,17 +28,6 @@ internal sealed class QueueMap
 
     public QueueTree Tree { get; private set; }
 
-    /// <summary>Whether a queue with a missing ancestor is left out of the tree, so that its pods wait.</summary>
-    public bool HoldsOrphans
-    {
-        get;
-        set
-        {
-            _isStale |= field != value;
-            field = value;
-        }
-    }
-
     /// <summary>The names of the queues that name a parent.</summary>
     public IEnumerable<string> Children =>
         _specs.Where(queue => !string.IsNullOrEmpty(queue.Value.Parent)).Select(queue => queue.Key);
@@ -68,8 +57,7 @@ internal sealed class QueueMap
     }
 
     /// <summary>Returns the missing ancestor for which a queue's pods wait, or null.</summary>
-    public string? AwaitedBy(string queue) =>
-        HoldsOrphans ? QueueAncestry.MissingAbove(queue, name => _specs.GetValueOrDefault(name)) : null;
+    public string? AwaitedBy(string queue) => QueueAncestry.MissingAbove(queue, name => _specs.GetValueOrDefault(name));
 
     /// <summary>Returns whether a namespace is under a guarantee that the other namespace is outside of.</summary>
     public bool HasGuaranteeAgainst(string @namespace, string other)

@@ -23,7 +23,7 @@ internal sealed class RevocablePool(ClusterState state)
     public DateTimeOffset? Now { get; set; }
 
     /// <summary>False if certainly nothing can be borrowed.</summary>
-    public bool IsOpen => state.Reclaims && _reports.Count > 0;
+    public bool IsOpen => _reports.Count > 0;
 
     /// <summary>The queues with pending pods that may borrow.</summary>
     public IEnumerable<PodQueue> Queues => !IsOpen ? [] : state.Queues.All.Where(
@@ -85,7 +85,7 @@ internal sealed class RevocablePool(ClusterState state)
 
     private void Refresh(string nodeName, RevocableCapacity report)
     {
-        var isValid = state.Reclaims && report.IsFresh(Now ?? report.Time);
+        var isValid = report.IsFresh(Now ?? report.Time);
         state.Nodes.SetRevocable(state.Nodes.RowOf(nodeName), isValid ? LentOn(nodeName, report) : null);
     }
 

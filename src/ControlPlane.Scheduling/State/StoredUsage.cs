@@ -16,21 +16,10 @@ internal sealed class StoredUsage(ClusterState state)
 {
     public const string Field = "pastUsage";
 
-    private const int FieldLevel = 6;
-
     private const string RevocablePrefix = "revocable-";
 
     // The Queues that were observed before Restore. Null afterward.
     private Dictionary<string, ResourceObject>? _queues = [];
-
-    /// <summary>Whether the administrator has enabled the field's version level.</summary>
-    public bool IsEnabled { get; set; }
-
-    /// <summary>The store's version floor. Below the field's level, the API rejects a status that has it.</summary>
-    public int VersionFloor { get; set; } = int.MaxValue;
-
-    /// <summary>Whether the API accepts usage.</summary>
-    public bool IsWritable => IsEnabled && VersionFloor >= FieldLevel;
 
     public void Observe(ResourceObject queue) => _queues?[queue.Name] = queue;
 
@@ -60,7 +49,6 @@ internal sealed class StoredUsage(ClusterState state)
     /// <summary>Returns the value of a queue's field, or null if it has none.</summary>
     public JsonObject? Of(QueueNode queue)
     {
-        if (!IsWritable) return null;
         var tree = state.Queues.Tree;
         // A queue without siblings takes no turns.
         if (tree.All.Count < 2) return null;

@@ -16,9 +16,6 @@ internal sealed class ObstacleMessages(ClusterState state)
     private readonly RunningServices _services = new(state);
     private readonly TurnMessages _turns = new(state);
 
-    private string ReservationEnd =>
-        state.Features.HasLastingReservations ? "until it starts or stalls" : "up to five minutes";
-
     /// <summary>Returns null if preemption could not help the pod, or it has not been tried.</summary>
     public PendingReason? Of(ScheduledPod pod)
     {
@@ -46,7 +43,7 @@ internal sealed class ObstacleMessages(ClusterState state)
                 "Request less, or raise the queue's guarantee or tier"),
             Obstacle.Policy => ("its preemptionPolicy is Never", "Use a priority class that preempts"),
             Obstacle.Reservation when ReservationReport.HolderFor(state, pod) is { } holder =>
-                ($"the free capacity is reserved for {holder}", $"Wait {ReservationEnd}, or add capacity"),
+                ($"the free capacity is reserved for {holder}", "Wait until it starts or stalls, or add capacity"),
             Obstacle.Cycle => ("it would repeat a cycle of preemptions between queues", "Wait, or add capacity"),
             Obstacle.Budget => ($"{BudgetOf(record, pod)} allows no more disruptions",
                 "Relax that budget, or add capacity"),

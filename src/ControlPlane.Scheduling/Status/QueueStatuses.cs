@@ -59,7 +59,6 @@ internal static class QueueStatuses
         }
 
         var statuses = tree.All.ToDictionary(node => node.Name, StatusOf);
-        if (!state.HasLevel8) return statuses;
         AddConditions(statuses, state.Queues);
         AddLines(statuses, state);
         return statuses;
@@ -75,7 +74,6 @@ internal static class QueueStatuses
             };
             if (heldBack.TryGetValue(node, out var amounts)) status["heldBack"] = Quantities(state.Nodes, amounts);
             if (state.StoredUsage.Of(node) is { } past) status[StoredUsage.Field] = past;
-            if (!state.HasLevel7) return status;
             PoolStatus.AddTo(status, state, node.Name);
             var fair = Quantities(state.Nodes, entitled.GetValueOrDefault(node, []));
             if (fair.Count > 0) status["entitled"] = fair;

@@ -68,8 +68,6 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
 
     private async Task StartDatabasesAsync(List<Pod> pods)
     {
-        // Nothing else would block their egress.
-        if (!(await client.GetSettingsAsync(stop)).IsEnabled(ClusterFeature.NetworkPolicy)) return;
         foreach (var team in (await client.ListAsync<DatabaseServer>(ListQuery.All, stop))
             .GroupBy(server => server.Metadata.Namespace!))
         {

@@ -132,7 +132,7 @@ internal static class ServerFlags
         "Maximum size of the image registry on this server's disk (default: a quarter of it, and at least 20Gi).");
 
     public static readonly Setting<long> RegistryNamespaceQuota = Table.Bytes(
-        "registry-namespace-quota", "Maximum size of each namespace's images (default: half, with `registry-shares`).");
+        "registry-namespace-quota", "Maximum size of each namespace's images (default: half of the registry).");
 
     public static readonly Setting<TimeSpan> History = Table.Duration(
         "history", "Retention of old revisions for watches and lists.", byDefault: "10m");
@@ -185,7 +185,6 @@ internal static class ServerFlags
     public static readonly Setting<int> UnreachableToleration = Table.Number(
         "default-unreachable-toleration-seconds", "S",
         "How long pods stay on an unreachable node, unless they set a toleration. If unset, it is 15 for "
-            + "stateless pods with the fast-recovery feature. This and the two previous settings must be the same "
-            + "on all servers.",
+            + "stateless pods. This and the two previous settings must be the same on all servers.",
         min: 0, byDefault: "300");
 }

@@ -62,7 +62,6 @@ internal sealed class ServerHost : IAsyncDisposable
         SchedulingLoop NewScheduler(ControllerContext context) => new(context)
         {
             UsageHalfLife = settings.Get(ServerFlags.UsageHalfLife),
-            VersionFloor = () => opened.Member?.VersionFloor ?? VersionLevel.Current,
         };
         List<Func<ControllerContext, IController>> others = [NewScheduler, _backups.UnlessHeld(NewPluginHost)];
         if (mesos is not null) others.Add(mesos.Endpoint.NewController);

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -87,8 +86,6 @@ internal sealed class CopyPlacement(VolumeOperation operation, string claim)
     private async Task<List<Node>> WithRoomAsync(List<Node> nodes)
     {
         if (SizeBytes == 0) return nodes;
-        var settings = await _client.GetSettingsAsync(_stop);
-        if (!settings.IsEnabled(ClusterFeature.RestoreSpace)) return nodes;
         var freeBytes = await Task.WhenAll(nodes.Select(node => ReadFreeBytes(node.Metadata.Name)));
         var roomy = nodes.Where((_, index) => !(freeBytes[index] < SizeBytes)).ToList();
         return roomy.Count > 0 ? roomy : throw new VolumeCopyException(

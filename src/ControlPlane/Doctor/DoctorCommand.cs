@@ -93,7 +93,6 @@ internal static class DoctorCommand
         .. await ReplicaCheck.RunAsync(client, TimeProvider.System, stop),
         .. await CredentialCheck.RunAsync(client, stop),
         .. await IngressCheck.RunAsync(client, TimeProvider.System, stop),
-        .. await ExposureCheck.RunAsync(client, stop),
         .. await SchedulerCheck.RunAsync(client, stop),
     ];
 

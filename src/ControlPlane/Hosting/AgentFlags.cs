@@ -97,8 +97,7 @@ internal static class AgentFlags
 
     public static readonly Setting<NodeReservation> SystemReserved = Table.Add(
         "system-reserved", "cpu=100m,memory=256Mi",
-        "Capacity that pods cannot request (default: as shown with the feature `system-reserved`, and no memory with "
-            + "--memory-capacity).",
+        "Capacity that pods cannot request (default: as shown, and no memory with --memory-capacity).",
         NodeReservation.Parse);
 
     public static readonly Setting<TimeSpan> UsageInterval = Table.Duration(

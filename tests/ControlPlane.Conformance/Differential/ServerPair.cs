@@ -149,7 +149,12 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
         var etcd = await EtcdServer.StartAsync(_scratch["etcd"]);
         _processes.Push(etcd);
         var ours = BinaryProcess.Start(_scratch.DirectoryPath,
-            [.. $"server --name s --data s --listen 127.0.0.1:{_ports[1]}".Split(' '), .. flags]);
+            [
+                .. $"server --name s --data s --listen 127.0.0.1:{_ports[1]}".Split(' '), .. flags,
+
+                // Otherwise our stateless pods get a shorter toleration than those of Kubernetes.
+                "--default-unreachable-toleration-seconds", "300",
+            ]);
         _processes.Push(ours);
         await ours.WaitForLineAsync("Ready: ");
         var real = BinaryProcess.Start(apiServer, _scratch.DirectoryPath, null, [.. $"""
@@ -170,7 +175,7 @@ internal sealed class ServerPair(params string[] flags) : IAsyncDisposable
         // Only our server starts with a default StorageClass and a default IngressClass.
         await SendAsync(HttpMethod.Delete, "/apis/storage.k8s.io/v1/storageclasses/local", null);
         await SendAsync(HttpMethod.Patch, "/api/v1/namespaces/kube-system/configmaps/controlplane-features",
-            Seeds.Parse("{data: {ingress: 'false', fast-recovery: 'false'}}"));
+            Seeds.Parse("{data: {ingress: 'false'}}"));
         await SendAsync(HttpMethod.Delete, "/apis/networking.k8s.io/v1/ingressclasses/controlplane", null);
     }
 

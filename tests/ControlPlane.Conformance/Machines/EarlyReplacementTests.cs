@@ -11,7 +11,6 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
     private const string Pods = "/api/v1/namespaces/default/pods";
 
     [SlowFact]
-    [Trait("FeatureOn", "early-replacement")]
     public async Task Pods_are_replaced_within_15_seconds_of_each_cut_link_unless_a_server_reaches_their_node()
     {
         await using var pool = new MachinePool { ServerCount = 3 };

@@ -10,9 +10,7 @@ public sealed class FastRecoveryTests(ITestOutputHelper output)
     private const string Deployments = "/apis/apps/v1/namespaces/default/deployments";
 
     [SlowFact]
-    [Trait("FeatureOff", "fast-recovery"), Trait("FeatureOn", "fast-recovery")]
-    [Trait("FeatureOff", "early-replacement")]
-    public async Task A_new_cluster_replaces_the_stateless_pod_of_a_dead_host_within_a_minute()
+    public async Task The_stateless_pod_of_a_dead_host_is_replaced_and_evicted_within_a_minute()
     {
         await using var pool = new MachinePool();
         await pool.StartAsync("usual", "usual");
@@ -28,16 +26,16 @@ public sealed class FastRecoveryTests(ITestOutputHelper output)
         var first = await RunningPodAsync(exceptOn: "");
         Assert.Equal([300, 15], TolerationsOf(first));
 
-        // The first switch affects only the pods that are created afterward.
-        await cluster.PatchAsync("/api/v1/namespaces/kube-system/configmaps/controlplane-features",
-            "data: {fast-recovery: 'false', early-replacement: 'false'}");
-        pool.CutPower(first.Text("spec", "nodeName"));
+        var lost = first.Text("spec", "nodeName");
+        pool.CutPower(lost);
         var clock = Stopwatch.StartNew();
-        var second = await RunningPodAsync(exceptOn: first.Text("spec", "nodeName"));
-
+        await RunningPodAsync(exceptOn: lost);
         output.WriteLine($"the replacement ran after {clock.Elapsed.TotalSeconds:0.0} s");
-        Assert.InRange(clock.Elapsed.TotalSeconds, 30, 60);
-        Assert.Equal([300, 300], TolerationsOf(second));
+        await cluster.UntilAsync($"/api/v1/namespaces/default/pods?fieldSelector=spec.nodeName={lost}",
+            pods => pods.Items("items").All(pod => pod.At("metadata", "deletionTimestamp") is not null));
+
+        output.WriteLine($"the first pod was evicted after {clock.Elapsed.TotalSeconds:0.0} s");
+        Assert.InRange(clock.Elapsed.TotalSeconds, 0, 60);
 
         async Task<JsonObject> RunningPodAsync(string exceptOn) => (await cluster.UntilAsync(
             $"/api/v1/namespaces/default/pods?fieldSelector=status.phase=Running,spec.nodeName!={exceptOn}",

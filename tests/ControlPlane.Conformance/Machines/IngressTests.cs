@@ -38,8 +38,6 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact]
-    [Trait("FeatureOff", "ingress"), Trait("FeatureOn", "ingress")]
-    [Trait("FeatureOff", "load-balancer"), Trait("FeatureOn", "load-balancer")]
     public async Task An_ingress_and_a_load_balancer_reach_pods_on_another_host()
     {
         await _pool.StartAsync("usual", "usual");
@@ -55,7 +53,7 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
         await CheckPrivilegesAsync();
         await RollOutAsync();
         await BalanceAsync();
-        await SwitchGuardsAsync();
+        await CheckNeighborAsync();
 
         _pool.Server.Pause();
         var duringOutage = await GetAsync(Edge);
@@ -114,8 +112,8 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
         foreach (var host in (string[])[Edge, Worker]) await UntilGetAsync($"{host}:8080", "version 2\n");
     }
 
-    // This process is a neighbor on the nodes' link. An upgraded cluster lacks the switches.
-    private async Task SwitchGuardsAsync()
+    // This process is a neighbor on the nodes' link.
+    private async Task CheckNeighborAsync()
     {
         var service = await _cluster.PatchAsync($"{Services}/public", "spec: {loadBalancerSourceRanges: null}");
         var nodePort = $"{Worker}:{service.Items("spec", "ports").Single().Number("nodePort")}";
@@ -126,14 +124,6 @@ public sealed class IngressTests(ITestOutputHelper output) : IAsyncDisposable
         string[] privateTargets = [nodePort, $"{clusterIp}:8080"];
         await Task.WhenAll(privateTargets.Select(target => UntilGetAsync(target, null)));
 
-        await _cluster.PatchAsync(Features, "data: {strict-balancers: null, private-pods: null}");
-        await Task.WhenAll(privateTargets.Select(target => UntilGetAsync(target, "version 2\n")));
-        var report = await ProgramAsync(BinaryProcess.BinaryPath, "doctor", "--kubeconfig", _pool.KubeConfig);
-        Assert.Contains("service default/public is also open", report);
-        Assert.Contains("feature enable private-pods", report);
-
-        await _cluster.PatchAsync(Features, "data: {strict-balancers: 'true', private-pods: 'true'}");
-        await Task.WhenAll(privateTargets.Select(target => UntilGetAsync(target, null)));
         await _cluster.PatchAsync($"{Services}/public", "spec: {loadBalancerSourceRanges: null}");
         await UntilGetAsync($"{Worker}:8080", "version 2\n");
 

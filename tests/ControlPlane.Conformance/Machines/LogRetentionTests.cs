@@ -16,7 +16,6 @@ public sealed class LogRetentionTests(ITestOutputHelper output) : IAsyncDisposab
     [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "logs")]
-    [Trait("FeatureOff", "log-retention"), Trait("FeatureOn", "log-retention")]
     public async Task A_team_that_writes_more_than_the_disk_holds_displaces_no_other_log_or_pod()
     {
         await StartAsync("small-disk");

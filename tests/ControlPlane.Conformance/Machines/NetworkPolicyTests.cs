@@ -23,7 +23,6 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
     }
 
     [SlowFact]
-    [Trait("FeatureOff", "network-policy"), Trait("FeatureOn", "network-policy")]
     public Task Connections_match_the_model_under_random_policies() => RunAsync("usual", seed: 1, rounds: 15);
 
     [SlowFact]
@@ -50,9 +49,7 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
         await CheckNewPodAsync();
         await CheckRedactionAsync();
 
-        await _cluster.PatchAsync(
-            "/api/v1/namespaces/kube-system/configmaps/controlplane-features", "data: {network-policy: 'false'}");
-        _model.Policies.Clear();
+        await ReplacePoliciesAsync([]);
         await CompareAsync();
     }
 

@@ -9,7 +9,6 @@ public sealed class AdapterTests
         "type: External, external: {metric: {name: queue}, target: {type: AverageValue, averageValue: 10}}";
 
     [SlowFact]
-    [Trait("FeatureOff", "extended-autoscaling"), Trait("FeatureOn", "extended-autoscaling")]
     public async Task A_custom_kind_scales_on_an_adapter_and_keeps_its_budget_while_another_adapter_hangs()
     {
         using var scratch = new Scratch();
@@ -43,12 +42,6 @@ public sealed class AdapterTests
         await kubectl.OkAsync("wait", "pdb/busy", "--for=jsonpath={.status.desiredHealthy}=2");
         await Eventually.BecomesAsync(
             () => kubectl.OkAsync("get", "hpa/queue"), shown => shown.Contains("30/10 (avg)"));
-
-        await kubectl.OkAsync("-n", "kube-system", "patch", "configmap/controlplane-features",
-            "-p", """{"data":{"extended-autoscaling":"false"}}""");
-        await CreateAsync([Autoscaler("disabled", "busy", Queue)]);
-        await Eventually.BecomesAsync(() => kubectl.OkAsync("get", "hpa/disabled", "-o", "jsonpath={.status}"),
-            status => status.Contains("feature enable extended-autoscaling"));
         await kubectl.OkAsync("delete", "pod/adapter");
 
         Task CreateAsync(IEnumerable<string> objects) => kubectl.OkWithInputAsync(

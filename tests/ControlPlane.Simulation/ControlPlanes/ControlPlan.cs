@@ -34,8 +34,6 @@ internal sealed record ControlPlan
     /// <summary>Whether nodes have GPUs and are drained, and more tenants add services, gangs and releases.</summary>
     public bool IsMixed { get; init; }
 
-    public LateFeatures LateFeatures { get; init; } = LateFeatures.None;
-
     public static ControlPlan Generate(SeededRandom random) => new()
     {
         NodeCount = (int)random.Between(1, 4),
@@ -58,7 +56,6 @@ internal sealed record ControlPlan
             HasClockJumps ? "clock jumps" : null,
             HasWorkflows ? "crashes between workflow steps" : null,
             IsMixed ? "drains" : null,
-            LateFeatures.Features.Count > 0 ? $"{LateFeatures}" : null,
         ];
         return $"{NodeCount} nodes, latency ≤ {LatencyMillisecondsMax} ms, {FaultDuration.TotalSeconds:F0} s of faults; "
             + string.Join(", ", faults.Where(fault => fault is not null));

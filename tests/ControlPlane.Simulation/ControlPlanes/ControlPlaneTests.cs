@@ -1,4 +1,3 @@
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Harness;
 using ControlPlane.Simulation.Mutants;
 using Xunit;
@@ -40,14 +39,6 @@ public sealed class ControlPlaneTests
         var (exitCode, output, _) = ControlRun.RunInChildProcess(1, DefaultSeedCount);
         Assert.True(exitCode == 0, output);
         Assert.Contains("all checks passed", output);
-    }
-
-    [Fact]
-    public void The_first_seeds_start_with_each_feature_off_and_with_all_on()
-    {
-        var plans = Enumerable.Range(1, 40).Select(seed => LateFeatures.Generate((ulong)seed, TimeSpan.Zero)).ToList();
-        Assert.Empty(ClusterFeature.All.Except(plans.SelectMany(plan => plan.Features)));
-        Assert.Contains(LateFeatures.None, plans);
     }
 
     // This seed is sensitive to the order in which the garbage collector visits kinds.

@@ -1,7 +1,6 @@
 using System.Globalization;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -74,7 +73,7 @@ internal sealed class ControlWorld
         _keepsLog = keepsLog;
         _random = new SeededRandom(seed);
         Plan = ControlPlan.Generate(_random) with { HasWorkflows = seed % 3 == 2, HasBorrowers = seed % 4 == 3 };
-        Plan = Plan with { IsMixed = seed % 4 == 0, LateFeatures = LateFeatures.Generate(seed, Plan.FaultDuration) };
+        Plan = Plan with { IsMixed = seed % 4 == 0 };
         _pipeline = new ApiPipeline(
             _store, KindTable.Served, _time, new SeededIds(_random), _nodeLoss, NullLogger.Instance);
         _api = new InProcessClient(_pipeline);
@@ -130,10 +129,8 @@ internal sealed class ControlWorld
         return true;
     }
 
-    // A gang that has lost a member while the feature was off is not stopped afterward.
     private void CheckGangs()
     {
-        if (Plan.LateFeatures.Features.Contains(ClusterFeature.WholeGangs)) return;
         var canLeaderAct = _leader?.Line is { IsDead: false, IsCut: false } line && line.StalledUntil <= _readAt;
         _ledger.Gangs.Advance(_time.Elapsed - _readAt, canLeaderAct);
         _readAt = _time.Elapsed;
@@ -165,7 +162,6 @@ internal sealed class ControlWorld
         {
             await new Bootstrap(_pipeline, static () => "", new(), NullLogger.Instance)
                 .RunAsync(CancellationToken.None);
-            await Plan.LateFeatures.RemoveAsync(_api);
             foreach (var machine in _machines) machine.Start();
             Lead();
             _worked = new Tenant(_api, EvictAsync, _time, _random, Log)
@@ -177,7 +173,6 @@ internal sealed class ControlWorld
             }
 
             if (Plan.IsMixed) _worked = Task.WhenAll(_worked, RunMixedTenantsAsync());
-            _worked = Task.WhenAll(_worked, Plan.LateFeatures.EnableLaterAsync(_api, _time, Log));
             _faults = InjectFaultsAsync();
             if (_silence is not null) _faults = Task.WhenAll(_faults, _silence.FollowAsync(_faults));
             if (!Plan.HasFramework) return;

@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
@@ -56,8 +55,6 @@ public sealed class OperatingDefaultsTests
     public async Task A_queues_maximum_draws_a_warning_only_for_a_limit_that_the_user_has_set(string release, int count)
     {
         using var cluster = new SteppedCluster();
-        cluster.Enable("version-level-6");
-        cluster.Enable("version-level-7");
         cluster.Api.Create(Queue.Resource, Yaml("{metadata: {name: default}, spec: {runTime: {max: 5m}}}"));
         var app = App($"processes: {{release: {release}}}").WithDefaults(DefaultsTable.Newest);
         app = app with { Namespace = "default" };
@@ -84,7 +81,6 @@ public sealed class OperatingDefaultsTests
         Assert.Equal(600, AppBuild.PodOf(App("{}"), null, Timeout).Number("spec", "activeDeadlineSeconds"));
 
     [Fact]
-    [Trait("FeatureOff", "eviction-order"), Trait("FeatureOn", "eviction-order")]
     public void A_build_is_evicted_first_and_a_database_last()
     {
         var app = App("databases: {postgres: {version: 17}}");
@@ -95,10 +91,8 @@ public sealed class OperatingDefaultsTests
             PodOf(app.DeploymentOf("web", null).Object("spec", "template")!),
             PodOf(database.Object("spec", "template")!),
         ];
-        var enabled = new ClusterSettings(new Dictionary<string, string> { ["eviction-order"] = "true" });
 
-        Assert.Equal([0, 1, 2], pods.Select(pod => EvictionManager.RankOf(pod, enabled)));
-        Assert.Equal([0, 0, 0], pods.Select(pod => EvictionManager.RankOf(pod, ClusterSettings.Absent)));
+        Assert.Equal([0, 1, 2], pods.Select(EvictionManager.RankOf));
     }
 
     [Theory]

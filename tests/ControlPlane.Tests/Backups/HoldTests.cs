@@ -33,7 +33,7 @@ public sealed class HoldTests
     {
         Create(Namespace.Resource, "metadata: {name: kube-system}");
         Create(ConfigMap.Resource, "metadata: {name: controlplane-features, namespace: kube-system}, "
-            + $"data: {{{ClusterFeature.NetworkPolicy.Name}: 'true', floating-address: 10.0.0.9}}");
+            + "data: {floating-address: 10.0.0.9}");
         Create(Endpoints.Resource, "metadata: {name: kubernetes, namespace: default}, "
             + "subsets: [{addresses: [{ip: 10.0.0.1}], ports: [{port: 6443}]}]");
     }

@@ -1,7 +1,6 @@
 using System.IO.Pipelines;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -192,7 +191,6 @@ public sealed class VolumeOperationTests : IDisposable
     }
 
     [Fact]
-    [Trait("FeatureOff", "restore-space"), Trait("FeatureOn", "restore-space")]
     public async Task A_restore_skips_nodes_without_room_unless_one_is_named()
     {
         foreach (var name in "abc") CreateNode($"{name}");
@@ -203,10 +201,6 @@ public sealed class VolumeOperationTests : IDisposable
             ReadFreeBytes = node => Task.FromResult(freeBytes[node]),
         };
 
-        Assert.Equal("a", (await placement.ChooseAsync(null, excluded: "c")).Metadata.Name);
-        _api.Create(Namespace.Resource, Yaml("metadata: {name: kube-system}"));
-        _api.Create(ConfigMap.Resource, Yaml(
-            "{metadata: {name: controlplane-features, namespace: kube-system}, data: {restore-space: 'true'}}"));
         Assert.Equal("c", (await placement.ChooseAsync(null, preferred: "a")).Metadata.Name);
         Assert.Equal("a", (await placement.ChooseAsync("a")).Metadata.Name);
         await FailsAsync(placement.ChooseAsync(null, excluded: "c"), "free disk space, or name a node");

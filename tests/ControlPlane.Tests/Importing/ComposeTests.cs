@@ -209,7 +209,7 @@ public sealed class ComposeTests : IDisposable
     [Fact]
     public async Task Applying_over_an_earlier_import_says_what_becomes_closed()
     {
-        var api = ApiWith(ClusterFeature.NetworkPolicy);
+        var api = new TestApi();
         var manifests = Import("services: {db: {image: i}}");
         Assert.Empty(await api.WarningsOfAsync(NetworkPolicyView.Resource, manifests[0]));
 
@@ -224,7 +224,7 @@ public sealed class ComposeTests : IDisposable
     [InlineData(true, "true")]
     public void The_size_that_nobody_chose_is_enforced_only_under_a_quota(bool hasQuota, string isEnforced)
     {
-        var api = ApiWith(ClusterFeature.VolumeQuotas);
+        var api = new TestApi();
         var claim = Import("services: {a: {image: i, volumes: ['data:/d']}}")
             .Single(one => one.Text("kind") == "PersistentVolumeClaim");
         claim.Metadata()["namespace"] = "ns";

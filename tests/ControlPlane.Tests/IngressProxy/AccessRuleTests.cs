@@ -40,12 +40,10 @@ public sealed class AccessRuleTests
     [InlineData("auth-snippet=x controlplane.dev/ignore-annotations=konghq.com/plugins", "403")]
     [InlineData("proxy-body-size=1m enable-modsecurity=false example.com/author=me", "200 /")]
     [InlineData("traefik.ingress.kubernetes.io/router.entrypoints=websecure", "200 /")]
-    [InlineData("permanent-redirect=https://b.test rewrite-target=/x", "200 /")]
-    [Trait("FeatureOff", "ingress-redirects")]
-    public async Task Without_the_feature_only_restrictions_apply_and_they_fail_closed(string rules, string expected)
+    public async Task Restrictions_fail_closed(string rules, string expected)
     {
         await using var stage = await StartAsync();
-        stage.Route([IngressOf("a.test", "/", rules)], hasFeature: false);
+        stage.Route([IngressOf("a.test", "/", rules)]);
         Assert.Equal(expected, await stage.AskAsync("a.test", "/", "Cookie: 200\r\n"));
     }
 
@@ -68,8 +66,8 @@ public sealed class AccessRuleTests
     public async Task No_spelling_reaches_a_protected_path(string path, string type, string denied, string open)
     {
         await using var stage = await StartAsync();
-        stage.Route([IngressOf("a.test", "/"), IngressOf("a.test", "/public"), IngressOf("a.test", path, Closed, type)],
-            hasFeature: false);
+        stage.Route(
+            [IngressOf("a.test", "/"), IngressOf("a.test", "/public"), IngressOf("a.test", path, Closed, type)]);
         foreach (var target in denied.Split(' '))
         {
             Assert.Equal((target, "403"), (target, await stage.AskAsync("a.test", target)));
@@ -103,7 +101,6 @@ public sealed class AccessRuleTests
     [InlineData("/", "rewrite-target=/", "/a", "200 /a")]
     [InlineData("/", "app-root=/app", "/", "302 http://a.test/app")]
     [InlineData("/", "ssl-redirect=true", "/a", "308 https://a.test/a")]
-    [Trait("FeatureOn", "ingress-redirects")]
     public async Task A_path_is_rewritten_or_redirected(string path, string rules, string target, string expected)
     {
         await using var stage = await StartAsync();

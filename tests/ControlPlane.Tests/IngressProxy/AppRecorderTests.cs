@@ -49,7 +49,7 @@ public sealed class AppRecorderTests
         var service = IngressProxyTests.ServiceOf("one", 1);
         var labels = ImmutableDictionary<string, string>.Empty.Add(AppLabels.App, "shop");
         service = service with { Metadata = service.Metadata with { Labels = labels } };
-        var claims = IngressClaims.ByAge([IngressProxyTests.IngressOf("one", null, "/", 1)]);
+        var claims = IngressClaims.Of([IngressProxyTests.IngressOf("one", null, "/", 1)], [], []);
         proxy.Forwarder.Routes = new(claims, [service], []);
 
         await proxy.SendAsync($"GET {target} HTTP/1.1\r\nHost: h\r\nAuthorization: secret\r\nCookie: secret\r\n\r\n");

@@ -61,8 +61,8 @@ public sealed class IngressProxyTests : IAsyncDisposable
     [InlineData("a.test", "/apis", null)]
     [InlineData("a.test", "/API", null)]
     [InlineData("a.test", "/stolen", null)]
-    [InlineData("b.test", "/anything", 6)]
-    [InlineData("c.b.test", "/", 7)]
+    [InlineData("c.b.test", "/anything", 6)]
+    [InlineData("d.c.b.test", "/", 7)]
     [InlineData("test", "/", 7)]
     public void The_longest_path_of_the_hosts_owner_wins(string host, string path, int? expected)
     {
@@ -70,11 +70,11 @@ public sealed class IngressProxyTests : IAsyncDisposable
         [
             IngressOf("one", "a.test", "/api/", 1), IngressOf("one", "a.test", "/api", 2, "Exact"),
             IngressOf("one", "a.test", "/api/v2", 3), IngressOf("one", "a.test", "/api", 4),
-            IngressOf("two", "a.test", "/stolen", 5), IngressOf("two", "*.test", "/", 6),
+            IngressOf("two", "a.test", "/stolen", 5), IngressOf("two", "*.b.test", "/", 6),
             new() { Metadata = new() { Namespace = "two" }, Spec = new(DefaultBackend: BackendOf(7)) },
         ];
         var ids = Enumerable.Range(1, 7).Select(id => (Namespace: id < 5 ? "one" : "two", Id: id)).ToList();
-        var routes = new IngressRoutes(IngressClaims.ByAge(oldestFirst),
+        var routes = new IngressRoutes(IngressClaims.Of(oldestFirst, [], []),
             ids.Select(one => ServiceOf(one.Namespace, one.Id)),
             ids.Select(one => SliceOf(one.Namespace, one.Id, one.Id)));
         Assert.Equal(expected, routes.Match(host, path).Route?.Upstream.Value.Next(null)?.Port);
@@ -95,7 +95,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
     [InlineData("//public")]
     public void A_path_that_a_pod_could_take_for_one_of_another_rule_is_rejected(string target)
     {
-        var routes = new IngressRoutes(IngressClaims.ByAge([IngressOf("one", null, "/public", 1)]), [], []);
+        var routes = new IngressRoutes(IngressClaims.Of([IngressOf("one", null, "/public", 1)], [], []), [], []);
         Assert.Throws<Microsoft.AspNetCore.Http.BadHttpRequestException>(() => routes.Match("a.test", target));
     }
 
@@ -113,7 +113,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
         }, protocol);
         var service = ServiceOf("one", 1);
         var port = service.Spec.Ports[0] with { AppProtocol = protocol == HttpProtocols.Http2 ? "h2c" : null };
-        _forwarder.Routes = new(IngressClaims.ByAge([IngressOf("one", null, "/", 1)]),
+        _forwarder.Routes = new(IngressClaims.Of([IngressOf("one", null, "/", 1)], [], []),
             [service with { Spec = new() { Ports = [port] } }], [pod]);
         LoadCertificate("first");
         const string Target = "/a%2Fb/%41/../c%3B;d?q=%26%zz";
@@ -297,7 +297,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
     [InlineData("xn--fa-hia.xn--p1ai")]
     public async Task An_internationalized_host_gets_its_certificate(string host)
     {
-        _forwarder.Routes = new(IngressClaims.ByAge([IngressOf("one", host, "/", 1)]), [ServiceOf("one", 1)], []);
+        _forwarder.Routes = new(IngressClaims.Of([IngressOf("one", host, "/", 1)], [], []), [ServiceOf("one", 1)], []);
         LoadCertificate("international");
         using var request = new HttpRequestMessage(HttpMethod.Get, $"https://{await ListenAsync(hasTls: true)}");
         request.Headers.Host = host;
@@ -326,7 +326,7 @@ public sealed class IngressProxyTests : IAsyncDisposable
     }
 
     internal static IngressRoutes RoutesTo(params EndpointSlice[] pods) =>
-        new(IngressClaims.ByAge([IngressOf("one", null, "/", 1)]), [ServiceOf("one", 1)], pods);
+        new(IngressClaims.Of([IngressOf("one", null, "/", 1)], [], []), [ServiceOf("one", 1)], pods);
 
     private static IngressBackend BackendOf(int id) =>
         new(Service: new IngressServiceBackend($"s{id}", new IngressServicePort(Number: 80)));

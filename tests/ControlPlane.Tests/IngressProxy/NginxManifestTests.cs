@@ -6,18 +6,16 @@ namespace ControlPlane.Tests.IngressProxy;
 public sealed class NginxManifestTests
 {
     [Theory]
-    [InlineData("configuration-snippet=add_header·Rule-A·b;", "403", "200 Rule-A: b /")]
-    [InlineData("server-snippet=add_header·Rule-A·a; configuration-snippet=add_header·Rule-A·b;",
-        "403", "200 Rule-A: b /")]
-    [InlineData("proxy-body-size=1", "200 /", "413")]
-    [InlineData("proxy-body-size=0", "200 /", "200 /")]
-    [InlineData("enable-cors=true cors-allow-origin=shop.test", "200 /", "200 /")]
-    [InlineData("canary=true", "200 /", "404")]
-    [InlineData("auth-url=https://login.test/check", "403", "401 Bearer")]
-    [InlineData("auth-url=https://open.test/check", "403", "500")]
-    [InlineData("auth-url=https://elsewhere.test/check", "403", "403")]
-    [Trait("FeatureOff", "ingress-nginx"), Trait("FeatureOn", "ingress-nginx")]
-    public async Task A_rule_that_publishes_or_rejects_needs_the_feature(string annotations, string off, string on)
+    [InlineData("configuration-snippet=add_header·Rule-A·b;", "200 Rule-A: b /")]
+    [InlineData("server-snippet=add_header·Rule-A·a; configuration-snippet=add_header·Rule-A·b;", "200 Rule-A: b /")]
+    [InlineData("proxy-body-size=1", "413")]
+    [InlineData("proxy-body-size=0", "200 /")]
+    [InlineData("enable-cors=true cors-allow-origin=shop.test", "200 /")]
+    [InlineData("canary=true", "404")]
+    [InlineData("auth-url=https://login.test/check", "401 Bearer")]
+    [InlineData("auth-url=https://open.test/check", "500")]
+    [InlineData("auth-url=https://elsewhere.test/check", "403")]
+    public async Task An_annotation_of_nginx_applies(string annotations, string expected)
     {
         await using var stage = await StartAsync();
         List<IngressView> ingresses =
@@ -25,12 +23,8 @@ public sealed class NginxManifestTests
             IngressOf("a.test", "/", annotations), IngressOf("login.test", "/", service: 2),
             IngressOf("open.test", "/"), IngressOf("", "/check"),
         ];
-        foreach (var hasFeature in (bool[])[false, true])
-        {
-            stage.Route(ingresses, hasFeature);
-            var response = await AskAsync(stage.Address, "a.test", "/", "Content-Length: 2\r\n", "PUT", "ab");
-            Assert.Equal(hasFeature ? on : off, response);
-        }
+        stage.Route(ingresses);
+        Assert.Equal(expected, await AskAsync(stage.Address, "a.test", "/", "Content-Length: 2\r\n", "PUT", "ab"));
     }
 
     [Theory]
@@ -49,16 +43,14 @@ public sealed class NginxManifestTests
     [InlineData("if ($a) { add_header A b; }")]
     public void Any_other_snippet_is_not_accepted(string snippet) => Assert.Null(HeaderSnippet.Parse(snippet, out _));
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task An_older_canary_does_not_take_the_visitors(bool hasFeature)
+    [Fact]
+    public async Task An_older_canary_does_not_take_the_visitors()
     {
         await using var stage = await StartAsync();
         var own = new IngressClassView { Metadata = new() { Name = "own" }, Spec = new(BuiltInIngress.Controller) };
         IngressView[] both = [IngressOf("a.test", "/", "canary=true", service: 2), IngressOf("a.test", "/")];
         var classed = both.Select(one => one with { Spec = one.Spec with { IngressClassName = "own" } });
-        stage.Route(BuiltInIngress.Select(classed, [own]), hasFeature);
+        stage.Route(BuiltInIngress.Select(classed, [own]));
         Assert.Equal("200 /", await stage.AskAsync("a.test", "/"));
     }
 
@@ -80,7 +72,6 @@ public sealed class NginxManifestTests
     [InlineData("nginx", "b.test", "", "/a", "200 /a")]
     [InlineData("nginx", null, "", "/a", "200 /a")]
     [InlineData("controlplane", "a.test", "", "/a", "200 /a")]
-    [Trait("FeatureOff", "nginx-https"), Trait("FeatureOn", "nginx-https")]
     public async Task The_class_nginx_redirects_its_TLS_hosts_by_default(
         string className, string? tlsHost, string annotations, string target, string expected)
     {
@@ -88,8 +79,6 @@ public sealed class NginxManifestTests
         var ingress = IngressOf("a.test", "/", annotations);
         var tls = new IngressTls(tlsHost is null ? null : [tlsHost], "tls");
         ingress = ingress with { Spec = ingress.Spec with { IngressClassName = className, Tls = [tls] } };
-        stage.Route([ingress], hasFeature: false);
-        Assert.Equal($"200 {target}", await stage.AskAsync("a.test", target));
         stage.Route([ingress]);
         Assert.Equal(expected, await stage.AskAsync("a.test", target));
     }

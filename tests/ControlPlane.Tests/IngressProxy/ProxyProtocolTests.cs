@@ -84,7 +84,7 @@ public sealed class ProxyProtocolTests
     [InlineData("127.0.0.1/32", Stranger, "403")]
     [InlineData("127.0.0.1/32", Stranger + Visitor, "400")]
     [InlineData("127.0.0.1/32", "PROXY UNKNOWN\r\n", "403")]
-    [InlineData("127.0.0.1/32", "", "403")]
+    [InlineData("127.0.0.1/32", "", "400")]
     [InlineData("10.0.0.0/24", Visitor, "400")]
     public async Task An_allowlist_sees_only_what_a_listed_balancer_names(string balancer, string header, string status)
     {
@@ -98,18 +98,16 @@ public sealed class ProxyProtocolTests
     }
 
     [Theory]
-    [InlineData(false, "GET / HTTP/1.1", "200")]
-    [InlineData(true, "GET / HTTP/1.1", "400")]
-    [InlineData(true, Visitor + "GET / HTTP/1.1", "200")]
-    [InlineData(true, "PROXY UNKNOWN\r\nGET / HTTP/1.1", "200")]
-    [InlineData(true, $"GET / HTTP/1.1\r\n{RouteProbe.Header}: a", "200")]
-    [InlineData(true, $"DELETE / HTTP/1.1\r\n{RouteProbe.Header}: a", "400")]
-    [Trait("FeatureOff", "strict-balancers"), Trait("FeatureOn", "strict-balancers")]
-    public async Task A_listed_balancer_without_a_header_gets_only_checks(bool isEnabled, string start, string status)
+    [InlineData("GET / HTTP/1.1", "400")]
+    [InlineData(Visitor + "GET / HTTP/1.1", "200")]
+    [InlineData("PROXY UNKNOWN\r\nGET / HTTP/1.1", "200")]
+    [InlineData($"GET / HTTP/1.1\r\n{RouteProbe.Header}: a", "200")]
+    [InlineData($"DELETE / HTTP/1.1\r\n{RouteProbe.Header}: a", "400")]
+    public async Task A_listed_balancer_without_a_header_gets_only_checks(string start, string status)
     {
         await using var stage = await RuleStage.StartAsync();
         stage.Route([RuleStage.IngressOf("a.test", "/")]);
-        stage.Forwarder.Forwarded = new([], [IPNetwork.Parse("127.0.0.1/32")]) { RequiresProxyHeader = isEnabled };
+        stage.Forwarder.Forwarded = new([], [IPNetwork.Parse("127.0.0.1/32")]);
         using var client = await RawPeer.ConnectAsync(stage.Address);
         await client.SendAsync($"{start}\r\nHost: a.test\r\n\r\n");
         Assert.StartsWith($"HTTP/1.1 {status} ", await client.ReadHeadAsync());

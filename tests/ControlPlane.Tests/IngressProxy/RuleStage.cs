@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Text;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.IngressProxy;
@@ -95,13 +94,9 @@ internal sealed class RuleStage : IAsyncDisposable
     public Task<string> AskAsync(string host, string target, string headers = "") =>
         AskAsync(Address, host, target, headers);
 
-    public IngressClaims Route(List<IngressView> ingresses, bool hasFeature = true)
+    public IngressClaims Route(List<IngressView> ingresses)
     {
-        var switches = ImmutableDictionary<string, string>.Empty.Add("tenant-isolation", "true")
-            .Add("ingress-redirects", hasFeature ? "true" : "false")
-            .Add("nginx-https", hasFeature ? "true" : "false")
-            .Add("ingress-nginx", hasFeature ? "true" : "false");
-        var claims = IngressClaims.Of(ingresses, new ConfigMap { Data = switches }, [], []);
+        var claims = IngressClaims.Of(ingresses, [], []);
         Forwarder.Routes = new(claims, [IngressProxyTests.ServiceOf("one", 1), IngressProxyTests.ServiceOf("one", 2)],
             [IngressProxyTests.SliceOf("one", 1, AppPort), IngressProxyTests.SliceOf("one", 2, AuthPort)]);
         return claims;

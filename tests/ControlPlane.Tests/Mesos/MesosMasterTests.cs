@@ -182,7 +182,6 @@ public sealed class MesosMasterTests : IAsyncDisposable
     [Fact]
     public async Task A_framework_with_the_capability_gets_revocable_resources_after_declining_the_regular_ones()
     {
-        _cluster.SetReclaim(true);
         _cluster.AddPod("web", 3);
         await _cluster.BoundAsync("web");
         _cluster.Report("n", 2);

@@ -48,7 +48,6 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
     private TunnelGuard? _guard;
     private UplinkGuard? _uplinks;
     private TableCanary? _canary;
-    private NetworkGuards _guards;
 
     /// <summary>A description of the limitations of the userspace fallback, or null if nftables works.</summary>
     public string? Warning => _proxies is null ? null : ("This kernel has no nf_tables. Pods cannot reach addresses "
@@ -151,26 +150,6 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         {
             _clusterPodCidrs = ranges;
             if (!_isClosed && _applied is not null && _written is { } range) Write(range);
-        }
-    }
-
-    /// <summary>Sets the optional restrictions. An adopted table gets them when it is first written.</summary>
-    /// <exception cref="NetlinkException">The update failed. A repeated call tries again.</exception>
-    public void SetGuards(NetworkGuards guards)
-    {
-        lock (_lock)
-        {
-            var before = _guards;
-            _guards = guards;
-            try
-            {
-                if (guards != before && !_isClosed && _applied is not null && _written is { } range) Write(range);
-            }
-            catch (NetlinkException)
-            {
-                _guards = before;
-                throw;
-            }
         }
     }
 
@@ -323,7 +302,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
         }
 
         uplinks.AddDrops(batch, range, _guard?.Ranges, _clusterPodCidrs);
-        if (_guards.DropsNeighbors) NeighborGuard.AddTo(batch, range, _clusterPodCidrs, forwards, uplinks);
+        NeighborGuard.AddTo(batch, range, _clusterPodCidrs, forwards, uplinks);
         AddHostGuard(batch, range);
         AddMasqueradingChain(batch);
         AddMasquerading(batch, range);
@@ -339,21 +318,18 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
     private void AddMasqueradingChain(NftablesBatch batch)
     {
         batch.AddChain(Masquerading);
-        if (_guards.RemapsPrivilegedPorts)
+        batch.AddRule(Masquerading, rule =>
+        {
+            rule.RequireLocalAddress(isSource: true);
+            rule.Masquerade();
+        });
+        foreach (var protocol in (ReadOnlySpan<byte>)[DnatRule.Tcp, DnatRule.Udp, DnatRule.Sctp])
         {
             batch.AddRule(Masquerading, rule =>
             {
-                rule.RequireLocalAddress(isSource: true);
-                rule.Masquerade();
+                rule.RequireProtocol(protocol);
+                rule.MasqueradeUnprivileged();
             });
-            foreach (var protocol in (ReadOnlySpan<byte>)[DnatRule.Tcp, DnatRule.Udp, DnatRule.Sctp])
-            {
-                batch.AddRule(Masquerading, rule =>
-                {
-                    rule.RequireProtocol(protocol);
-                    rule.MasqueradeUnprivileged();
-                });
-            }
         }
 
         batch.AddRule(Masquerading, rule => rule.Masquerade());

@@ -2,7 +2,6 @@ using System.Net;
 using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
@@ -16,8 +15,8 @@ namespace ControlPlane.Agent.Networking.Peers;
 /// <param name="peerOf">Returns the pod CIDR of the other node that has an address.</param>
 /// <param name="podAt">Returns the network of the local pod that has an address.</param>
 internal sealed class OrphanedConnections(
-    Func<ClusterSettings> settings, Func<IReadOnlyList<DnatRule>?> rules, Func<IPAddress, IPNetwork?> peerOf,
-    Func<IPAddress, PodNetwork?> podAt, TimeProvider time, ILogger logger) : IOrphanedConnections
+    Func<IReadOnlyList<DnatRule>?> rules, Func<IPAddress, IPNetwork?> peerOf, Func<IPAddress, PodNetwork?> podAt,
+    TimeProvider time, ILogger logger) : IOrphanedConnections
 {
     // The pause after a list grows by one interval per this many entries, which bounds the CPU time of a busy node.
     private const int FlowsPerInterval = 10_000;
@@ -98,11 +97,11 @@ internal sealed class OrphanedConnections(
         }
     }
 
-    /// <summary>Adds the nodes that have lost an endpoint. Returns false if the feature is off.</summary>
+    /// <summary>Adds the nodes that have lost an endpoint. Returns false before the first rules.</summary>
     private bool Refresh()
     {
         var before = _rules;
-        _rules = settings().IsEnabled(ClusterFeature.DeadConnections) ? rules() : null;
+        _rules = rules();
         if (_rules is null) return false;
         if (ReferenceEquals(before, _rules)) return true;
         var primaries = RoutesOf(_rules.Where(rule => rule.LeadsToPrimary));

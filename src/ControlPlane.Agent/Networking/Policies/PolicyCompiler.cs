@@ -37,9 +37,8 @@ internal sealed class PolicyCompiler(PolicyInputs inputs, NodeBudgets budgets)
             one.Policy.Metadata, one.Parts.Sum(part => part.Rules.Sum(CostOf) + JumpCountOf(part))) with
         {
             CostMin = 0,
-            TakesRest = !budgets.IsolatesTenants,
         });
-        var grants = budgets.PolicyRules.Allocate(claims, limitsNamespaces: true);
+        var grants = budgets.PolicyRules.Allocate(claims);
         List<CompiledPolicy> compiled = [];
         foreach (var ((policy, parts), grant) in wanted.Zip(grants))
         {

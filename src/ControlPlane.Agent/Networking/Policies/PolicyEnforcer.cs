@@ -58,9 +58,6 @@ internal sealed class PolicyEnforcer(
         }
     }
 
-    /// <summary>Lets pods start with the cached state, because the server is too old to send policies.</summary>
-    public void StopWaiting() => _synced.TrySetResult();
-
     /// <exception cref="NetlinkException">The update failed.</exception>
     public void Set(PolicyInputs inputs)
     {

@@ -1,8 +1,6 @@
 using System.Text.Json;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
@@ -13,8 +11,8 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.Agent.Networking.Policies;
 
 /// <summary>Feeds the enforcer from the API. Watches the cluster's pods only while there is a policy.</summary>
-internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enforcer, NodeBudgets budgets,
-    NetworkWarnings warnings, TimeProvider time, ILogger logger)
+internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enforcer, NetworkWarnings warnings,
+    TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(2);
 
@@ -24,23 +22,14 @@ internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enfor
     /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        await using var group = new InformerGroup(client, time)
-        {
-            OnInterrupted = (_, error) =>
-            {
-                if (error is ApiException { Status.Code: 403 }) enforcer.StopWaiting();
-            },
-        };
+        await using var group = new InformerGroup(client, time);
         await enforcer.WhenNeeded.WaitAsync(cancellationToken);
-        var switches = group.WatchSettings();
         var policies = group.Watch(NetworkPolicyView.Resource);
         await group.WhenSynced(cancellationToken);
         Informer? pods = null, namespaces = null;
         while (true)
         {
-            budgets.Apply(switches.Settings());
-            var isActive = policies.Cache.Count > 0
-                && switches.Settings().IsEnabled(ClusterFeature.NetworkPolicy);
+            var isActive = policies.Cache.Count > 0;
             if (isActive && pods is null)
             {
                 pods = group.Watch(CompactQuery.PolicyPeers,

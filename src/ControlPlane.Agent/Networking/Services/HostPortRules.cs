@@ -25,7 +25,7 @@ internal sealed class HostPortRules(NodeBudgets budgets, NetworkCache cache)
             if (rules.IsEmpty || _serving.ContainsKey(uid)) return rules;
             if (isAdopted && _skipped.Contains(uid)) return [];
             var claim = new BudgetClaim(pod.Metadata.Namespace ?? "", uid, rules.Length) { IsServing = isAdopted };
-            shortage = budgets.HostPorts.Allocate([.. _serving.Values, claim], budgets.IsolatesTenants)[^1].Shortage;
+            shortage = budgets.HostPorts.Allocate([.. _serving.Values, claim])[^1].Shortage;
             if (shortage is null ? _skipped.Remove(uid) : _skipped.Add(uid)) cache.PodsWithoutHostPorts = _skipped;
             if (shortage is not null) return [];
             _serving[uid] = claim with { IsServing = true };

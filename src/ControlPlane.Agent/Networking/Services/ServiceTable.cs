@@ -35,7 +35,7 @@ internal sealed record ServiceTable(
 
         var rules = ImmutableArray.CreateBuilder<DnatRule>();
         var warnings = new List<NetworkWarning<Service>>();
-        var grants = budgets.ServiceRules.Allocate(wanted.ConvertAll(one => one.Claim), budgets.IsolatesTenants);
+        var grants = budgets.ServiceRules.Allocate(wanted.ConvertAll(one => one.Claim));
         foreach (var (one, grant) in wanted.Zip(grants))
         {
             rules.AddRange(one.Build(grant.Amount));
@@ -45,7 +45,7 @@ internal sealed record ServiceTable(
         var withoutSrv = new HashSet<Service>(ReferenceEqualityComparer.Instance);
         var claims =
             ordered.ConvertAll(one => BudgetClaim.Of(one.Metadata, ClusterZone.SrvCountOf(one, SlicesOf(one))));
-        foreach (var (service, grant) in ordered.Zip(budgets.SrvRecords.Allocate(claims, budgets.IsolatesTenants)))
+        foreach (var (service, grant) in ordered.Zip(budgets.SrvRecords.Allocate(claims)))
         {
             if (grant.Shortage is null) continue;
             withoutSrv.Add(service);

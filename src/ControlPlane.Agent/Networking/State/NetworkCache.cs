@@ -46,27 +46,11 @@ internal sealed class NetworkCache(string data)
     public PolicyInputs? Policies => CacheFile.Read(PathOf("policies"), json => new PolicyInputs(
         ListOf<NetworkPolicyView>(json["policies"]), ListOf<Pod>(json["pods"]), ListOf<Namespace>(json["namespaces"])));
 
-    /// <summary>See <see cref="NodeBudgets.IsolatesTenants"/>.</summary>
-    public bool IsolatesTenants
+    /// <summary>Whether the built-in load balancer's node ports have its address and source ranges.</summary>
+    public bool ConfinesNodePorts
     {
-        get => CacheFile.Read(PathOf("features"), json => json).Flag("isolatesTenants") == true;
-        set => _writer.Write(PathOf("features"), new JsonObject { ["isolatesTenants"] = value });
-    }
-
-    public NetworkGuards Guards
-    {
-        get => CacheFile.Read(PathOf("guards"), json => json) is not { } json ? default : new NetworkGuards
-        {
-            RemapsPrivilegedPorts = json.Flag("remapsPrivilegedPorts") == true,
-            ConfinesNodePorts = json.Flag("confinesNodePorts") == true,
-            DropsNeighbors = json.Flag("dropsNeighbors") == true,
-        };
-        set => _writer.Write(PathOf("guards"), new JsonObject
-        {
-            ["remapsPrivilegedPorts"] = value.RemapsPrivilegedPorts,
-            ["confinesNodePorts"] = value.ConfinesNodePorts,
-            ["dropsNeighbors"] = value.DropsNeighbors,
-        });
+        get => CacheFile.Read(PathOf("guards"), json => json).Flag("confinesNodePorts") == true;
+        set => _writer.Write(PathOf("guards"), new JsonObject { ["confinesNodePorts"] = value });
     }
 
     public ExternalIpRanges ExternalIps

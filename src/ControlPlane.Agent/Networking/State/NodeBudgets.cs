@@ -9,13 +9,8 @@ namespace ControlPlane.Agent.Networking.State;
 /// </summary>
 internal sealed class NodeBudgets(NetworkCache cache)
 {
-    /// <summary>The nftables rules of one namespace's policies. It also applies without tenant isolation.</summary>
+    /// <summary>The nftables rules of one namespace's policies.</summary>
     public const int PolicyRulesPerNamespaceMax = 5000;
-
-    private volatile bool _isolatesTenants = cache.IsolatesTenants;
-
-    /// <summary>Whether <see cref="ClusterFeature.TenantIsolation"/> was enabled when it was last read.</summary>
-    public bool IsolatesTenants => _isolatesTenants;
 
     /// <summary>The external addresses that Services may claim.</summary>
     public ExternalIpRanges ExternalIps { get; private set; } = cache.ExternalIps;
@@ -38,8 +33,6 @@ internal sealed class NodeBudgets(NetworkCache cache)
 
     public void Apply(ClusterSettings settings)
     {
-        var isEnabled = settings.IsEnabled(ClusterFeature.TenantIsolation);
-        if (isEnabled != _isolatesTenants) cache.IsolatesTenants = _isolatesTenants = isEnabled;
         var external = ExternalIpRanges.Of(settings);
         if (external != ExternalIps) cache.ExternalIps = ExternalIps = external;
     }

@@ -13,9 +13,6 @@ internal readonly record struct BudgetClaim(string Namespace, string Key, long C
     /// <summary>Whether the object is known to be serving with its whole cost.</summary>
     public bool IsServing { get; init; }
 
-    /// <summary>Whether the object takes all that is left if its cost does not fit.</summary>
-    public bool TakesRest { get; init; }
-
     public static BudgetClaim Of(ObjectMeta owner, long cost) =>
         new(owner.Namespace ?? "", $"{owner.Namespace}/{owner.Name}", cost);
 }
@@ -30,7 +27,7 @@ internal readonly record struct BudgetGrant(long Amount, string? Shortage, bool 
 /// </summary>
 /// <param name="unit">The plural noun for messages.</param>
 /// <param name="sharedMax">The sum up to which anyone can claim. A further fifth is reserved for small users.</param>
-/// <param name="namespaceMax">The limit of one namespace, if namespaces are limited.</param>
+/// <param name="namespaceMax">The limit of one namespace.</param>
 internal sealed class SharedBudget(string unit, long sharedMax, long namespaceMax)
 {
     /// <summary>The amounts of the last call by key. Restore them after a restart.</summary>
@@ -41,8 +38,7 @@ internal sealed class SharedBudget(string unit, long sharedMax, long namespaceMa
 
     /// <summary>Returns a grant for each claim, in their order, and releases the grants of all other objects.</summary>
     /// <param name="claims">Oldest first.</param>
-    /// <param name="limitsNamespaces">If false, only the sum is limited.</param>
-    public BudgetGrant[] Allocate(IReadOnlyList<BudgetClaim> claims, bool limitsNamespaces)
+    public BudgetGrant[] Allocate(IReadOnlyList<BudgetClaim> claims)
     {
         var grants = new BudgetGrant[claims.Count];
         var used = new Dictionary<string, long>();
@@ -59,9 +55,8 @@ internal sealed class SharedBudget(string unit, long sharedMax, long namespaceMa
         {
             var held = grants[index].Amount;
             var own = used[claim.Namespace];
-            var inNamespace = limitsNamespaces ? namespaceMax - own : long.MaxValue;
-            var inReserve = Math.Min(
-                sharedMax + (sharedMax / 5) - total, (sharedMax / 100) - (limitsNamespaces ? own : held));
+            var inNamespace = namespaceMax - own;
+            var inReserve = Math.Min(sharedMax + (sharedMax / 5) - total, (sharedMax / 100) - own);
             var free = Math.Max(0, Math.Min(inNamespace, Math.Max(sharedMax - total, inReserve)));
             if (held + free >= claim.Cost)
             {
@@ -71,7 +66,7 @@ internal sealed class SharedBudget(string unit, long sharedMax, long namespaceMa
 
             // Kept even below the minimum. A namespace that is over its limit could never get the amount again.
             var kept = held > 0 && held + free >= claim.CostMin ? Math.Max(held, claim.CostMin) : held;
-            Grant(index, claim.TakesRest ? held + free : kept,
+            Grant(index, kept,
                 claim.Cost - held > inNamespace
                     ? $"needs {claim.Cost} {unit}, and its namespace may use {namespaceMax} in total"
                     : $"needs {claim.Cost} {unit}, and too few are left of the {sharedMax} that all namespaces share");

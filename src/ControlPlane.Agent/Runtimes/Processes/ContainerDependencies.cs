@@ -6,7 +6,6 @@ using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Transfers;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Agent.Volumes.External;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -97,8 +96,7 @@ internal sealed class ContainerDependencies(
         var isConfined = hasGpus && await reader.EnforcesPodSecurityAsync(pod, cancellationToken);
         var seesAllGpus = devices.HasHostDevices || (!isConfined && GpuVariables.AsksForAll(container));
         var gpus = Devices.AssignsGpus ? [] : GpuVariables.OfBinding(pod, container, seesAllGpus);
-        if (hasGpus && !isConfined && GpuVariables.IsUnassigned(pod, devices)
-            && await reader.IsEnabledAsync(pod, ClusterFeature.GpuRequests, cancellationToken))
+        if (hasGpus && !isConfined && GpuVariables.IsUnassigned(pod, devices))
         {
             // This overrides the image's value, but not the manifest's.
             gpus.TryAdd(GpuVariables.Runtime, GpuVariables.NoDevices);

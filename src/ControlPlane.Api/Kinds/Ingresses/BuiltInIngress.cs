@@ -14,8 +14,6 @@ public static class BuiltInIngress
     /// <summary>With the feature <c>ingress-nginx</c>, it is served while no IngressClass has this name.</summary>
     internal const string NginxClassName = "nginx";
 
-    internal const string EnableNginx = "controlplane feature enable ingress-nginx";
-
     /// <summary>The namespace and name of the proxy's DaemonSet and ServiceAccount.</summary>
     public const string Namespace = "kube-system", Name = "controlplane-ingress";
 
@@ -78,14 +76,12 @@ public static class BuiltInIngress
         if (name is not (ClassName or NginxClassName)) return $"{cause} use the built-in class \"{ClassName}\"";
         if (!settings.IsEnabled(ClusterFeature.Ingress)) return $"{cause} run: controlplane feature enable ingress";
         var isServed = name == ClassName || settings.IsEnabled(ClusterFeature.IngressNginx);
-        return isServed ? null : $"{cause} run: {EnableNginx}";
+        return isServed ? null : $"{cause} run: controlplane feature enable ingress-nginx";
     }
 
-    /// <summary>
-    /// Maps each host to the oldest Ingress that claims it. Deprecated: <see cref="IngressClaims"/> decides.
-    /// </summary>
+    /// <summary>Maps each host to the oldest Ingress that names it. <see cref="IngressClaims"/> decides.</summary>
     /// <param name="served">The result of <c>Select</c>.</param>
-    public static Dictionary<string, IngressView> OwnersOfHosts(IEnumerable<IngressView> served)
+    internal static Dictionary<string, IngressView> OwnersOfHosts(IEnumerable<IngressView> served)
     {
         var owners = new Dictionary<string, IngressView>();
         foreach (var ingress in served)

@@ -1,5 +1,4 @@
 using System.ComponentModel;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Rules;
@@ -23,18 +22,9 @@ public sealed class IngressClaims
     private readonly Dictionary<string, string?> _owners = [];
     private readonly Dictionary<string, HashSet<string?>> _assignees = [];
     private readonly HashSet<(string?, string)> _overBudget = [];
-    private readonly bool _isIsolated;
-    private ClusterSettings _settings = ClusterSettings.Absent;
-
-    private IngressClaims(List<IngressView> served)
-    {
-        Admitted = served;
-        foreach (var (host, owner) in BuiltInIngress.OwnersOfHosts(served)) _owners[host] = owner.Metadata.Namespace;
-    }
 
     private IngressClaims(List<IngressView> served, IEnumerable<Namespace> namespaces, IEnumerable<Lease> records)
     {
-        _isIsolated = true;
         foreach (var one in namespaces)
         {
             var domains = one.Metadata.Annotations?.GetValueOrDefault(Namespace.IngressDomainsAnnotation);
@@ -78,30 +68,16 @@ public sealed class IngressClaims
     /// <summary>The namespace of each host, including those that an Ingress beyond its budget keeps.</summary>
     public IReadOnlyDictionary<string, string?> Owners => _owners;
 
-    internal IReadOnlyList<IngressView> OverBudget { get; } = [];
+    internal IReadOnlyList<IngressView> OverBudget { get; }
 
-    /// <summary>Whether the feature is on that <see cref="RoutingRules"/> need.</summary>
-    private bool HasRoutingRules => _settings.IsEnabled(ClusterFeature.IngressRedirects);
+    /// <summary>The claims of a cluster without Ingresses.</summary>
+    public static IngressClaims None { get; } = Of([], [], []);
 
-    /// <summary>Applies the rules of tenant isolation if that feature is enabled, and otherwise those of age.</summary>
     /// <param name="served">The result of <c>BuiltInIngress.Select</c>.</param>
-    /// <param name="features">The ConfigMap <see cref="ClusterFeature.Key"/>, or null.</param>
     /// <param name="records">Leases of <c>kube-system</c>, among them the last <see cref="Records"/>.</param>
     public static IngressClaims Of(
-        List<IngressView> served, ConfigMap? features, IEnumerable<Namespace> namespaces, IEnumerable<Lease> records) =>
-        Of(served, new ClusterSettings(features?.Data), namespaces, records);
-
-    internal static IngressClaims Of(List<IngressView> served, ClusterSettings settings,
-        IEnumerable<Namespace> namespaces, IEnumerable<Lease> records)
-    {
-        var isIsolated = settings.IsEnabled(ClusterFeature.TenantIsolation);
-        var claims = isIsolated ? new IngressClaims(served, namespaces, records) : ByAge(served);
-        claims._settings = settings;
-        return claims;
-    }
-
-    /// <summary>Gives each host to the namespace of the oldest Ingress that names it, without budgets.</summary>
-    public static IngressClaims ByAge(List<IngressView> served) => new(served);
+        List<IngressView> served, IEnumerable<Namespace> namespaces, IEnumerable<Lease> records) =>
+        new(served, namespaces, records);
 
     /// <summary>Returns the wildcard that matches a name, which covers one label, or "" if there is none.</summary>
     public static string WildcardOf(string name) => name.IndexOf('.') is > 0 and var dot ? $"*{name[dot..]}" : "";
@@ -132,21 +108,19 @@ public sealed class IngressClaims
         }
     }
 
-    /// <summary>Returns the Leases that record this outcome. Without tenant isolation there are none.</summary>
-    public IEnumerable<Lease> Records() => !_isIsolated ? [] : Admitted
+    /// <summary>Returns the Leases that record this outcome.</summary>
+    public IEnumerable<Lease> Records() => Admitted
         .SelectMany(one => new[] { UidClaimOf(one), SizeClaimOf(one) }, (one, claim) => (one.Metadata.Namespace, claim))
         .Concat(_owners.Select(owner => (Namespace: owner.Value, claim: owner.Key)))
         .GroupBy(one => one.Namespace!, one => one.claim, ClaimRecord.For);
 
-    internal IngressPolicy PolicyOf(IngressView ingress) =>
-        IngressPolicy.Of(ingress, _settings, host => Serves(ingress, host));
+    internal IngressPolicy PolicyOf(IngressView ingress) => IngressPolicy.Of(ingress, host => Serves(ingress, host));
 
     /// <summary>Returns the redirects and rewrites that apply, or null. The class <c>nginx</c> has a default.</summary>
     internal RoutingRules? RoutingOf(IngressView ingress)
     {
-        var rules = HasRoutingRules ? PolicyOf(ingress).Routing : null;
-        var hasDefault = ingress.ClassName == BuiltInIngress.NginxClassName
-            && _settings.IsEnabled(ClusterFeature.NginxHttps);
+        var rules = PolicyOf(ingress).Routing;
+        var hasDefault = ingress.ClassName == BuiltInIngress.NginxClassName;
         if (!hasDefault || rules?.HttpsHosts is not null || AcmeHost.DeclinesRedirect(ingress)) return rules;
 
         // The certificate of an entry without hosts may not cover those of the rules.
@@ -159,7 +133,7 @@ public sealed class IngressClaims
     internal IEnumerable<(string Alias, string Host)> WwwAliasesOf(IngressView ingress)
     {
         const string Www = "www.";
-        if (!HasRoutingRules || IngressPolicy.Of(ingress).Routing is not { RedirectsWww: true }) return [];
+        if (IngressPolicy.Of(ingress).Routing is not { RedirectsWww: true }) return [];
         var @namespace = ingress.Metadata.Namespace;
         return from host in ingress.Hosts
                where Serves(ingress, host) && !host.StartsWith(Www + Www, StringComparison.Ordinal)

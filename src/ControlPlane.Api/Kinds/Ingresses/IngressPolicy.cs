@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Rules;
 
@@ -39,8 +38,7 @@ internal sealed class IngressPolicy
     public const string OutdatedProxyRemedy = "upgrade the ingress nodes, and run: "
         + $"kubectl -n {BuiltInIngress.Namespace} rollout restart daemonset/{BuiltInIngress.Name}";
 
-    private static readonly ConditionalWeakTable<IngressView, IngressPolicy>
-        Cache = [], NginxCache = [], LoginHostCache = [];
+    private static readonly ConditionalWeakTable<IngressView, IngressPolicy> Cache = [], LoginHostCache = [];
 
     public string? Namespace { get; init; }
 
@@ -75,17 +73,17 @@ internal sealed class IngressPolicy
     public bool RestrictsAccess => Denials.Count > 0 || Allowlist is not null || Denylist is not null
         || BasicAuth is not null || ForwardAuth is not null || MaintenancePage is not null;
 
-    /// <summary>Returns the rules that apply without the feature <c>ingress-nginx</c>.</summary>
+    /// <summary>Returns the rules that apply if no other Ingress serves the host of <c>auth-url</c>.</summary>
     public static IngressPolicy Of(IngressView ingress) =>
-        Cache.GetValue(ingress, static one => new IngressPolicyReader(one, false, false).Read());
+        Cache.GetValue(ingress, static one => new IngressPolicyReader(one, hasLoginHost: false).Read());
 
     /// <param name="isOwnHost">Returns whether the namespace of the Ingress serves exactly this name.</param>
-    public static IngressPolicy Of(IngressView ingress, ClusterSettings settings, Func<string, bool> isOwnHost)
+    public static IngressPolicy Of(IngressView ingress, Func<string, bool> isOwnHost)
     {
-        if (!settings.IsEnabled(ClusterFeature.IngressNginx)) return Of(ingress);
-        var policy = LoginHostCache.GetValue(ingress, static one => new IngressPolicyReader(one, true, true).Read());
+        var policy = LoginHostCache.GetValue(
+            ingress, static one => new IngressPolicyReader(one, hasLoginHost: true).Read());
         if (policy.ForwardAuth is not { IsLoginHost: true, Host: { } host } || isOwnHost(host)) return policy;
-        return NginxCache.GetValue(ingress, static one => new IngressPolicyReader(one, true, false).Read());
+        return Of(ingress);
     }
 
     /// <summary>Returns the Secrets that the proxy reads for an Ingress: those of TLS, and the passwords.</summary>
@@ -136,7 +134,7 @@ internal sealed record ForwardAuthRule(string? Host, IngressServiceBackend? Serv
     public bool IsLoginHost { get; init; }
 }
 
-/// <summary>The rules that do not restrict access. They need the feature <c>ingress-redirects</c>.</summary>
+/// <summary>The rules that do not restrict access.</summary>
 internal sealed record RoutingRules
 {
     /// <summary>The URL is a <see cref="UrlTemplate"/>.</summary>

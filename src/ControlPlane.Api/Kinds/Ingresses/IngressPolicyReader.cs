@@ -8,9 +8,8 @@ using ControlPlane.Api.Schemas;
 namespace ControlPlane.Api.Kinds.Ingresses;
 
 /// <summary>Reads one <see cref="IngressPolicy"/>. An annotation that no step consumes denies or warns.</summary>
-/// <param name="hasNginxRules">Whether the feature <c>ingress-nginx</c> is on.</param>
 /// <param name="hasLoginHost">Whether another Ingress of the namespace serves the host of <c>auth-url</c>.</param>
-internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasNginxRules, bool hasLoginHost)
+internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasLoginHost)
 {
     private const int IdentityHeadersMax = 32;
 
@@ -28,8 +27,8 @@ internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasN
             if (ForeignAnnotations.IsForeign(key) && !ignored.Contains(key)) _unread[key] = value?.Trim() ?? "";
         }
 
-        if (hasNginxRules && ingress.IsCanary) return ReadCanary();
-        if (!ingress.IsCanary) ReadFlag("canary");
+        if (ingress.IsCanary) return ReadCanary();
+        ReadFlag("canary");
         var policy = new IngressPolicy
         {
             Namespace = ingress.Metadata.Namespace,
@@ -40,20 +39,18 @@ internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasN
             SatisfiesAny = Read("satisfy", text => text is "any" or "all", "any or all", _ineffective) == "any",
             MaintenancePage = Annotations.GetValueOrDefault(IngressPolicy.MaintenanceAnnotation),
             Routing = ReadRouting(),
-            Messages = hasNginxRules ? ReadMessageRules() : null,
+            Messages = ReadMessageRules(),
             Denials = _denials,
             Ineffective = _ineffective,
         };
-        var switched = hasNginxRules ? [] : FindSwitchedKeys();
+        const string Reason = "the built-in ingress does not apply it";
         foreach (var (key, value) in _unread)
         {
-            var reason = "the built-in ingress does not apply it";
-            if (switched.Contains(key)) reason += $" until you run `{BuiltInIngress.EnableNginx}`";
             if (ForeignAnnotations.MayRestrict(key, value))
             {
-                _denials.Add(new(key, $"it may restrict access, and {reason}"));
+                _denials.Add(new(key, $"it may restrict access, and {Reason}"));
             }
-            else _ineffective.Add(new(key, reason));
+            else _ineffective.Add(new(key, Reason));
         }
 
         return policy;
@@ -70,14 +67,6 @@ internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasN
         }
 
         return new() { IsCanary = true, Ineffective = _ineffective };
-    }
-
-    // The annotations that only lack the feature.
-    private HashSet<string> FindSwitchedKeys()
-    {
-        if (_unread.Count == 0 || ingress.IsCanary) return [];
-        var full = new IngressPolicyReader(ingress, hasNginxRules: true, hasLoginHost: false).Read();
-        return [.. _unread.Keys.Except(full.Denials.Concat(full.Ineffective).Select(problem => problem.Key))];
     }
 
     private static AnnotationProblem Invalid(string name, string value, string expected) =>

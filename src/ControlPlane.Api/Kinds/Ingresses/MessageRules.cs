@@ -1,6 +1,6 @@
 namespace ControlPlane.Api.Kinds.Ingresses;
 
-/// <summary>The rules for headers and bodies. They need the feature <c>ingress-nginx</c>.</summary>
+/// <summary>The rules for headers and bodies.</summary>
 internal sealed record MessageRules(CorsRule? Cors, long? BodySizeMaxBytes, HeaderRule[] Headers);
 
 /// <summary>In the order in which nginx applies them.</summary>

@@ -20,12 +20,7 @@ public sealed record ClusterRanges(ImmutableArray<Ipv4Range> Pods, int NodePrefi
     public const string ConfigMapName = "cluster-network";
 
     /// <summary>The warning and event message for a node that cannot be allocated a pod CIDR.</summary>
-    public const string ExhaustedMessage = "no pod range is free, so the pods of this node share its host's network: "
-        + ExhaustedRemedy;
-
-    /// <summary>Replaces <see cref="ExhaustedMessage"/>, whose value is part of the public API.</summary>
-    internal const string NoRangeMessage = "no pod range is free, so the pods of this node wait, or without the "
-        + "feature private-pods share its host's network: " + ExhaustedRemedy;
+    internal const string NoRangeMessage = "no pod range is free, so the pods of this node wait: " + ExhaustedRemedy;
 
     internal const string ExhaustedRemedy = "delete nodes that are gone, or add a range to the servers' --cluster-cidr";
 

@@ -28,6 +28,6 @@ public sealed record NodeLossTimes
     /// <summary>The default time for which a pod tolerates an unreachable node.</summary>
     public int UnreachableTolerationSeconds { get; init; } = 300;
 
-    /// <summary>Whether the <c>fast-recovery</c> feature may shorten that time. False if it was configured.</summary>
+    /// <summary>Whether stateless pods get a shorter time. False if it was configured.</summary>
     public bool AllowsFastRecovery { get; init; }
 }

@@ -31,11 +31,6 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         // Skip an unchanged parent. It may have been deleted since, which must not block other updates.
         if (parent.Length == 0 || ParentOf(name) == parent) return;
         var spec = ObjectCheck.Of(document).ChildOrEmpty("spec");
-        if (others.Find(Queue.Resource, null, parent) is null && parent != name && !others.AcceptsMissingParent)
-        {
-            spec.Invalid("parent", "there is no such queue; create it first");
-        }
-
         var chain = new List<string> { name };
         for (var ancestor = parent; ancestor.Length > 0 && !spec.HasErrors; ancestor = ParentOf(ancestor) ?? "")
         {

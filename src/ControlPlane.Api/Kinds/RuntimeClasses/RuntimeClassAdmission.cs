@@ -29,7 +29,6 @@ public static class RuntimeClassAdmission
         if (!spec.TryGetText(out var name, "runtimeClassName")) return;
         if (others.Find(Resource, null, name) is not { } runtimeClass)
         {
-            if (!others.RequiresRuntimeClass) return;
             throw Rejected($"RuntimeClass \"{name}\" not found; create it, or remove spec.runtimeClassName");
         }
 

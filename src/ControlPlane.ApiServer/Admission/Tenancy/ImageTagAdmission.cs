@@ -1,6 +1,5 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
@@ -28,10 +27,7 @@ internal sealed class ImageTagAdmission(PipelineContext context) : AdmissionPlug
     {
         if (request.Target.WritesObject || FindUser(request) is not { } user) return;
         var problem = $"{user} refers to this image";
-
-        // An untagged image exists only for those who refer to its digest, so its protection needs no switch.
-        var isKept = request.OldObject.Text("spec", "tag") == "" || request.View.IsEnabled(ClusterFeature.KeptImages);
-        if (!isKept || request.IsForcedDeletion)
+        if (request.IsForcedDeletion)
         {
             request.Warnings.Add($"{problem}, and can no longer pull it");
             return;

@@ -3,14 +3,12 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission.Tenancy;
 
 /// <summary>
-/// With <see cref="ClusterFeature.TenantIsolation"/>, bounds the work that one pod causes in the scheduler and in an
-/// agent, which all teams share. A stored pod or template that exceeds a limit can be updated as long as it does not
-/// grow.
+/// Bounds the work that one pod causes in the scheduler and in an agent, which all teams share. A stored pod or
+/// template that exceeds a limit can be updated as long as it does not grow.
 /// </summary>
 internal sealed class PodSizeAdmission : AdmissionPlugin
 {
@@ -37,15 +35,10 @@ internal sealed class PodSizeAdmission : AdmissionPlugin
         foreach (var limit in Limits)
         {
             var (path, count) = LargestOf(request.Object, limit);
-            if (count <= limit.Max || !request.View.IsEnabled(ClusterFeature.TenantIsolation)
-                || count <= LargestOf(request.OldObject, limit).Count)
-            {
-                continue;
-            }
+            if (count <= limit.Max || count <= LargestOf(request.OldObject, limit).Count) continue;
 
             var errors = new FieldErrors();
-            errors.Forbidden(path, $"has {count} {limit.Subject}, and the feature "
-                + $"{ClusterFeature.TenantIsolation.Name} allows {limit.Max}; {limit.Remedy}");
+            errors.Forbidden(path, $"has {count} {limit.Subject}, and the limit is {limit.Max}; {limit.Remedy}");
             throw ApiErrors.Invalid(request.Resource.Kind, request.Name, errors);
         }
 

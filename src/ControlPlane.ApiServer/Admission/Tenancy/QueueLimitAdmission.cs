@@ -2,7 +2,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -53,8 +52,7 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
         if (request.ForeignPod is not null) return;
         foreach (var name in queues.Keys.Except(AncestryOf(QueueOf(home))))
         {
-            if (queues[name].Object.Spec.Guarantee is { Count: > 0 } guarantee
-                && request.View.IsEnabled(ClusterFeature.TenantIsolation))
+            if (queues[name].Object.Spec.Guarantee is { Count: > 0 } guarantee)
             {
                 RequireUnreserved(request, AmountsOf(guarantee), NamespacesOf(name));
             }
@@ -75,11 +73,8 @@ internal sealed class QueueLimitAdmission(StoredValueValidator values) : Admissi
         }
     }
 
-    private static JsonObject? PodOf(AdmissionRequest request)
-    {
-        if (request.Subresource != "binding") return request.Object;
-        return request.ForeignPod is { } pod && request.View.IsEnabled(ClusterFeature.QueueBounds) ? pod : null;
-    }
+    private static JsonObject? PodOf(AdmissionRequest request) =>
+        request.Subresource == "binding" ? request.ForeignPod : request.Object;
 
     private static void RequireWithinLimit(
         AdmissionRequest request, string queue, Dictionary<string, Quantity> limit, Dictionary<string, Quantity> used)

@@ -29,7 +29,7 @@ internal sealed class RequiredHostsAdmission(PipelineContext context) : Admissio
         // Last, so that an older Ingress does not pass by taking the host from a newer one.
         var others = All<IngressView>().Where(other => other.Metadata.Uid != ingress.Metadata.Uid);
         var claims = IngressClaims.Of([.. BuiltInIngress.Select(others, All<IngressClassView>(), settings), ingress],
-            settings, All<Namespace>(), All<Lease>(BuiltInIngress.Namespace));
+            All<Namespace>(), All<Lease>(BuiltInIngress.Namespace));
         if (claims.IsOverBudget(ingress) || added.Find(one => !claims.Serves(ingress, one)) is not { } host) return;
         throw ApiErrors.Forbidden(IngressView.Resource, request.Name,
             $"the host {host} belongs to another namespace; use another, or ask an administrator to assign this one");

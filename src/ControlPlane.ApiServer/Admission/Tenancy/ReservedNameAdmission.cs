@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.ApiServer.Authentication;
-using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission.Tenancy;
@@ -49,7 +47,7 @@ internal sealed class ReservedNameAdmission : AdmissionPlugin
 
     private static void RequireForce(AdmissionRequest request, ReservedRecord record)
     {
-        if (request.IsForcedDeletion || !request.View.IsEnabled(ClusterFeature.KeptSettings)) return;
+        if (request.IsForcedDeletion) return;
         throw ApiErrors.Forbidden(request.Resource, request.Name, $"it holds {record.Content}, which the cluster "
             + "needs. To delete it anyway, run: kubectl delete configmap -n kube-system "
             + $"{request.Name} --force --grace-period=0");

@@ -20,7 +20,6 @@ internal sealed class DailyUsage
     /// <summary>The end of the last period.</summary>
     public DateTimeOffset End { get; private set; }
 
-    /// <summary>Stays empty below version level 7.</summary>
     public RecentUsage Recent { get; } = new();
 
     public void Add(Amounts held, DateTimeOffset from, DateTimeOffset to)
@@ -54,16 +53,14 @@ internal sealed class DailyUsage
     }
 
     /// <summary>Returns the sum of this and the stored days, without the oldest ones beyond the limit.</summary>
-    /// <param name="storesOwn">Whether a new day gets <see cref="QueueUsageDay.Own"/>.</param>
-    public ImmutableArray<QueueUsageDay> AddedTo(ImmutableArray<QueueUsageDay> stored, bool storesOwn)
+    public ImmutableArray<QueueUsageDay> AddedTo(ImmutableArray<QueueUsageDay> stored)
     {
         var byDate = new SortedDictionary<string, QueueUsageDay>(StringComparer.Ordinal);
         foreach (var day in stored) byDate[day.Date] = day;
         foreach (var (day, amounts) in _days)
         {
             var date = UsagePeriod.Format(day);
-            var known = byDate.GetValueOrDefault(date)
-                ?? new QueueUsageDay { Date = date, Own = storesOwn ? new QueueOwnUsage() : null };
+            var known = byDate.GetValueOrDefault(date) ?? new QueueUsageDay { Date = date, Own = new QueueOwnUsage() };
             byDate[date] = known with
             {
                 CpuMilliSeconds = (long)Math.Round(known.CpuMilliSeconds + amounts.CpuMilli),

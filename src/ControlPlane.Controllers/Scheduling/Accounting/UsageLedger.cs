@@ -1,9 +1,11 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Client;
+using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
 using ControlPlane.Scheduler.Columns;
@@ -17,7 +19,7 @@ namespace ControlPlane.Controllers.Scheduling.Accounting;
 /// It lives for one leadership term. The loop samples, and one background task at a time writes the batches that the
 /// loop has closed.
 /// </remarks>
-internal sealed class UsageLedger(ControllerContext context)
+internal sealed class UsageLedger(ControllerContext context, Informer configMaps)
 {
     // A sample visits every queue, and a busy loop runs thousands of rounds a second.
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(100);
@@ -55,13 +57,13 @@ internal sealed class UsageLedger(ControllerContext context)
         _startedAt ??= now - elapsed;
         SampleUsers(state, uptime);
         var heldByQueue = HeldIn(state);
-        var ownByQueue = state.HasLevel7 ? WithoutChildren(heldByQueue) : [];
+        var ownByQueue = WithoutChildren(heldByQueue);
         foreach (var (queue, held) in heldByQueue)
         {
             var own = ownByQueue.GetValueOrDefault(queue);
             var preemptedCount = state.History.PreemptedCountOf(queue.Name);
             var account = _accounts.GetValueOrDefault(queue.Name);
-            var hasNewVictims = state.HasLevel7 && preemptedCount > account?.PreemptedCount;
+            var hasNewVictims = preemptedCount > account?.PreemptedCount;
             if (held == default && !hasNewVictims) continue;
             if (account is null)
             {
@@ -78,16 +80,16 @@ internal sealed class UsageLedger(ControllerContext context)
             account.Open ??= new DailyUsage();
             account.Open.Add(held, now - elapsed, now);
             account.Open.AddOwn(own, now - elapsed, now);
-            if (state.HasLevel7) account.Open.Recent.AddPreemptions(preemptedCount - account.PreemptedCount, now);
+            account.Open.Recent.AddPreemptions(preemptedCount - account.PreemptedCount, now);
             account.PreemptedCount = preemptedCount;
             if (_heldByUsers.TryGetValue(queue.Name, out var users)) account.Open.AddUsers(users, now - elapsed, now);
         }
     }
 
-    /// <summary>Starts writing the accounts that are due. Below version level 6, they stay in memory.</summary>
-    public void Write(ClusterState state, CancellationToken cancellationToken)
+    /// <summary>Starts writing the accounts that are due.</summary>
+    public void Write(CancellationToken cancellationToken)
     {
-        if (!_writing.IsCompleted || !state.StoredUsage.IsWritable || _sampledAt is not { } uptime) return;
+        if (!_writing.IsCompleted || _sampledAt is not { } uptime) return;
         if (uptime == _checkedAt) return;
         _checkedAt = uptime;
         var due = _accounts.Values.Where(account => account.DueAt <= uptime).ToList();
@@ -101,7 +103,7 @@ internal sealed class UsageLedger(ControllerContext context)
             if (account.Closed is null) _accounts.Remove(account.Queue);
         }
 
-        _writing = WriteAsync(due, state.HasLevel8, cancellationToken);
+        _writing = WriteAsync(due, cancellationToken);
     }
 
     // The tree also counts what is held for offers and pending pods.
@@ -167,19 +169,19 @@ internal sealed class UsageLedger(ControllerContext context)
     {
         if (uptime - _usersSampledAt < UserSampleInterval) return;
         _usersSampledAt = uptime;
-        var recordsUsers = state.Features.RecordsUsers && state.HasLevel7;
+        var recordsUsers = configMaps.Settings().IsEnabled(ClusterFeature.UsageByUser);
         _heldByUsers = state.Queues.All.Where(queue => queue.HasSubmitters && recordsUsers)
             .ToDictionary(queue => queue.Name, queue => HeldByUsersOf(state, queue));
     }
 
-    private async Task WriteAsync(List<Account> due, bool storesOwn, CancellationToken cancellationToken)
+    private async Task WriteAsync(List<Account> due, CancellationToken cancellationToken)
     {
         foreach (var account in due)
         {
             if (account.Closed is not { } batch) continue;
             try
             {
-                await StoreAsync(account, batch, storesOwn, cancellationToken);
+                await StoreAsync(account, batch, cancellationToken);
                 account.Closed = null;
             }
             catch (ApiException rejection)
@@ -194,8 +196,7 @@ internal sealed class UsageLedger(ControllerContext context)
         }
     }
 
-    private async Task StoreAsync(
-        Account account, DailyUsage batch, bool storesOwn, CancellationToken cancellationToken)
+    private async Task StoreAsync(Account account, DailyUsage batch, CancellationToken cancellationToken)
     {
         var key = new ResourceKey(QueueUsage.Resource, null, account.Queue);
         var stored = await context.Client.FindAsync<QueueUsage>(key, cancellationToken);
@@ -213,7 +214,7 @@ internal sealed class UsageLedger(ControllerContext context)
         usage = usage with
         {
             UpdateTime = batch.End,
-            Days = batch.AddedTo(gap.AddedTo(usage.Days, storesOwn), storesOwn),
+            Days = batch.AddedTo(gap.AddedTo(usage.Days)),
             Intervals = batch.Recent.AddedTo(gap.Recent.AddedTo(usage.Intervals, batch.End), batch.End),
         };
         var body = PlanExecutor.Encode(KindJson.ToDocument(usage));

@@ -41,7 +41,7 @@ internal sealed class Rebalancer(ControllerContext context)
     public void Update(ClusterState state, CancellationToken cancellationToken)
     {
         var now = context.Time.GetUptime();
-        if (!state.Features.RebalancesReplicas || now < _nextPassAt || !_writing.IsCompleted) return;
+        if (now < _nextPassAt || !_writing.IsCompleted) return;
         _nextPassAt = now + Interval + (IntervalPerPod * state.Queues.All.Sum(queue => queue.Assigned.Count));
         var crowded = state.Queues.All.SelectMany(queue => queue.Assigned.Concat(queue.Waiting))
             .Where(pod => pod.Class.Affinity.Replicas?.SharesNode == true && !pod.IsTerminating)

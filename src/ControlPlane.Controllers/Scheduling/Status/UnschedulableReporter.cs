@@ -61,7 +61,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
             var isBehind = fronts.IsBehind(pod);
             var reason = PendingReason.Of(state, pod, _explanations, isBehind ? null : obstacles);
             if (isBehind) reason = reason with { Text = $"{reason.Text} {BacklogFronts.Note}" };
-            var isNew = IsNew(pod, reason, isBehind) || (!isBehind && HasNewCause(state, pod, reason));
+            var isNew = IsNew(pod, reason, isBehind) || (!isBehind && pod.ReportedCause != reason.Cause);
             pod.Reported = reason.Text;
             pod.ReportedAt = now;
             pod.ReportedVersion = state.Version;
@@ -76,7 +76,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         };
         await Parallel.ForEachAsync(due, parallel, async (report, stop) =>
         {
-            await ReportAsync(state, report.Pod, report.Reason, null, stop);
+            await ReportAsync(report.Pod, report.Reason, null, stop);
         });
         return hasMore || _line.HasMore || due.Count == ReportsMax;
     }
@@ -98,10 +98,6 @@ internal sealed class UnschedulableReporter(ControllerContext context)
         return pod.Reported?.StartsWith(reason.Text, StringComparison.Ordinal) != true;
     }
 
-    // Below level 8, an earlier leader has stored no cause to compare with.
-    private static bool HasNewCause(ClusterState state, ScheduledPod pod, PendingReason reason) =>
-        pod.ReportedCause != reason.Cause && (pod.ReportedCause is not null || state.HasLevel8);
-
     private static bool HasLostNomination(ScheduledPod pod) => pod.IsPending
         && pod.NominationClearedAt != pod.Pod.ResourceVersion
         && !string.IsNullOrEmpty(pod.Pod.As<Pod>().Status.NominatedNodeName);
@@ -109,8 +105,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
     /// <summary>Reports why one pod is pending.</summary>
     /// <param name="nominatedNode">The node on which it is preempting pods, or null.</param>
     public async Task ReportAsync(
-        ClusterState state, ScheduledPod pod, PendingReason reason, string? nominatedNode,
-        CancellationToken cancellationToken)
+        ScheduledPod pod, PendingReason reason, string? nominatedNode, CancellationToken cancellationToken)
     {
         var message = reason.ToString();
         pod.ReportedCause = reason.Cause;
@@ -135,8 +130,7 @@ internal sealed class UnschedulableReporter(ControllerContext context)
             condition["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow());
         }
 
-        var conditions = new JsonArray(condition);
-        if (state.HasLevel8) conditions.Add((JsonNode)ConditionOf(pod, reason.Cause));
+        var conditions = new JsonArray(condition, ConditionOf(pod, reason.Cause));
         var status = new JsonObject { ["conditions"] = conditions };
         if (nominatedNode is not null) status["nominatedNodeName"] = nominatedNode;
         else if (HasLostNomination(pod))

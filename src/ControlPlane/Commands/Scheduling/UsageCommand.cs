@@ -12,11 +12,10 @@ namespace ControlPlane.Commands.Scheduling;
 /// <summary><c>controlplane usage</c>: what each queue's pods have requested over time.</summary>
 internal static class UsageCommand
 {
-    private const string WhyNone = "Usage is stored every five minutes, for pods with requests. An upgraded cluster "
-        + "needs `controlplane feature enable version-level-6`.";
+    private const string WhyNone = "Usage is stored every five minutes, for pods with requests.";
 
-    private const string WhyNoUsers = "The Jobs of users other than administrators are stored every five minutes. An "
-        + "upgraded cluster needs the features usage-by-user and version-level-7.";
+    private const string WhyNoUsers = "The Jobs of users other than administrators are stored every five minutes, "
+        + "with the feature usage-by-user.";
 
     public static Command Create(Terminal terminal)
     {

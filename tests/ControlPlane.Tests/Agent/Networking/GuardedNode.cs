@@ -4,7 +4,6 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Firewall;
 using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.State;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Harness;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -43,9 +42,6 @@ internal sealed class GuardedNode : IDisposable
 
     /// <summary>A host on the link of <see cref="Outside"/>, and the node's default gateway.</summary>
     public PodNetwork Gateway { get; private set; } = null!;
-
-    public static NetworkGuards GuardsWith(params string[] features) =>
-        NetworkGuards.Of(new ClusterSettings(features.ToDictionary(name => name, _ => "true")));
 
     public static void Run(Action<GuardedNode> test) => NetworkThread.Run(() =>
     {

@@ -4,8 +4,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Networking.Services;
 using ControlPlane.Agent.Networking.State;
-using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Harness;
@@ -27,14 +25,10 @@ public sealed class HealthCheckPortTests : IDisposable
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
     [Fact]
-    [Trait("FeatureOff", "health-check-ports"), Trait("FeatureOn", "health-check-ports")]
-    public async Task The_port_follows_the_local_ready_endpoints_and_closes_with_the_feature()
+    public async Task The_port_follows_the_local_ready_endpoints_and_closes_with_the_policy()
     {
         var api = new TestApi();
-        api.Create(Namespace.Resource, Parse("metadata: {name: kube-system}"));
         api.Create(Node.Resource, Parse("metadata: {name: here}"));
-        api.Create(ConfigMap.Resource, Parse(
-            "metadata: {name: controlplane-features, namespace: kube-system}, data: {health-check-ports: 'true'}"));
         api.Create(Service.Resource, Parse("metadata: {name: s}, spec: {type: LoadBalancer, loadBalancerClass: a/b, "
             + $"ports: [{{port: 80}}], externalTrafficPolicy: Local, healthCheckNodePort: {Port}}}"));
         api.Create(EndpointSlice.Resource,
@@ -52,7 +46,7 @@ public sealed class HealthCheckPortTests : IDisposable
             await UntilAsync("200 1");
             SetEndpoints("false");
             await UntilAsync("503 0");
-            api.Patch(ClusterFeature.Key, Parse("data: {health-check-ports: 'false'}"));
+            api.Patch(new(Service.Resource, "ns", "s"), Parse("spec: {externalTrafficPolicy: Cluster}"));
             await UntilAsync(nameof(HttpRequestError.ConnectionError));
         }
         finally

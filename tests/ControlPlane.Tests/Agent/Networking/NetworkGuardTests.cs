@@ -4,20 +4,18 @@ using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.Services;
 using ControlPlane.Agent.Networking.State;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Harness;
 using static ControlPlane.Tests.Agent.Networking.GuardedNode;
 
 namespace ControlPlane.Tests.Agent.Networking;
 
-/// <summary>Tests the rules of <see cref="NetworkGuards"/> against the kernel, with each feature off and on.</summary>
+/// <summary>Tests against the kernel the rules that keep pods and neighbors apart.</summary>
 public sealed class NetworkGuardTests
 {
     [Theory]
     [InlineData(ProtocolType.Tcp)]
     [InlineData(ProtocolType.Udp)]
-    [Trait("FeatureOff", "unprivileged-ports"), Trait("FeatureOn", "unprivileged-ports")]
     public void Only_the_host_sends_from_a_privileged_port_of_its_address(ProtocolType protocol) => Run(node =>
     {
         var export = new IPEndPoint(node.Neighbor.Address, 2049);
@@ -35,10 +33,6 @@ public sealed class NetworkGuardTests
             (node.Pod, $"{ClusterIp}:2", hairpin), (node.Gateway, $"{Outside}:30000", outside),
         ];
         var port = 700;
-        Assert.All(paths, path => Assert.Equal(++port, SenderOf(path.From, port, path.To, path.Server).Port));
-
-        node.Rules.SetGuards(GuardsWith("unprivileged-ports"));
-
         Assert.All(paths, path => Assert.InRange(SenderOf(path.From, ++port, path.To, path.Server).Port, 1024, 65_535));
         Assert.InRange(SenderOf(node.Pod, 1023, $"{export}", outside).Port, 1024, 65_535);
         Assert.Equal($"{Inside}:5000", $"{SenderOf(node.Pod, 5000, $"{export}", outside)}");
@@ -46,7 +40,6 @@ public sealed class NetworkGuardTests
     });
 
     [Fact]
-    [Trait("FeatureOff", "strict-balancers"), Trait("FeatureOn", "strict-balancers")]
     public void A_LoadBalancers_node_port_has_its_address_and_source_ranges() => Run(node =>
     {
         var open = new ServiceSpec
@@ -56,21 +49,19 @@ public sealed class NetworkGuardTests
             Ports = [new() { Port = 53, NodePort = 30_053, Protocol = "UDP" }],
         };
         var restricted = open with { LoadBalancerSourceRanges = ["10.0.0.2/32"] };
-        string[] both = ["load-balancer", "strict-balancers"];
         using var server = Listen(node.Pod, ProtocolType.Udp, 53);
 
-        Expect([true, true, true], restricted, "load-balancer");
-        Expect([true, true, false], open, both);
-        Expect([true, false, false], restricted, both);
+        Expect([true, true, false], open);
+        Expect([true, false, false], restricted);
         Check(arrives: true, node.RemotePod, $"{ClusterIp}:53", server, node);
-        Expect([true, true, true], restricted, "strict-balancers");
-        Expect([true, true, true], restricted with { LoadBalancerClass = "example.com/other" }, both);
-        Expect([true, true, true], open with { Type = "NodePort" }, both);
+        Expect([true, true, true], restricted, hasBuiltInBalancer: false);
+        Expect([true, true, true], restricted with { LoadBalancerClass = "example.com/other" });
+        Expect([true, true, true], open with { Type = "NodePort" });
 
         // A listed client and another one at the inside address, and the listed one at the outside address.
-        void Expect(bool[] arrives, ServiceSpec spec, params string[] features)
+        void Expect(bool[] arrives, ServiceSpec spec, bool hasBuiltInBalancer = true)
         {
-            SetService(node, spec, GuardsWith(features));
+            SetService(node, spec, hasBuiltInBalancer);
             Check(arrives[0], node.Neighbor, $"{Inside}:30053", server, node);
             Check(arrives[1], node.Gateway, $"{Inside}:30053", server, node);
             Check(arrives[2], node.Neighbor, $"{Outside}:30053", server, node);
@@ -81,7 +72,6 @@ public sealed class NetworkGuardTests
     [InlineData("10.244.0.2:53")]
     [InlineData("10.244.0.0:53")]
     [InlineData($"{ClusterIp}:53")]
-    [Trait("FeatureOff", "private-pods"), Trait("FeatureOn", "private-pods")]
     public void Only_pods_and_nodes_reach_an_internal_address(string target) => Run(node =>
     {
         var spec = new ServiceSpec
@@ -92,13 +82,10 @@ public sealed class NetworkGuardTests
         };
         var bridged = node.AddHost("bridge0", "10.244.0.0", "10.244.0.3");
         node.Rules.Set("names", PodCidr, [new(PodCidr.BaseAddress, DnatRule.Udp, 53, [new(node.Pod.Address, 53)])]);
-        SetService(node, spec, GuardsWith());
+        SetService(node, spec, confinesNodePorts: false);
         using var server = Listen(node.Pod, ProtocolType.Udp, 53);
         PodNetwork[] strangers = [node.Neighbor, node.Gateway];
         PodNetwork[] members = [node.Host, node.Pod, node.RemotePod, bridged];
-        Assert.All(strangers, from => Check(arrives: true, from, target, server, node));
-
-        SetService(node, spec, GuardsWith("private-pods"));
 
         Assert.All(members, from => Check(arrives: true, from, target, server, node));
         foreach (var stranger in strangers)
@@ -118,25 +105,23 @@ public sealed class NetworkGuardTests
     [Fact]
     public void A_private_pod_gets_the_replies_of_other_hosts() => Run(node =>
     {
-        node.Rules.SetGuards(GuardsWith("private-pods"));
         using var server = Listen(node.Gateway, ProtocolType.Tcp, 80);
         Assert.Equal(Outside, $"{SenderOf(node.Pod, 5000, "192.0.2.2:80", server).Address}");
     });
 
     [Fact]
-    public async Task The_guards_survive_a_restart_without_servers()
+    public async Task Node_ports_stay_confined_after_a_restart_without_servers()
     {
         using var scratch = new Scratch();
-        var all = GuardsWith([.. ClusterFeature.All.Select(feature => feature.Name)]);
-        Assert.Equal(default, new NetworkCache(scratch.DirectoryPath).Guards);
+        Assert.False(new NetworkCache(scratch.DirectoryPath).ConfinesNodePorts);
 
-        new NetworkCache(scratch.DirectoryPath).Guards = all;
+        new NetworkCache(scratch.DirectoryPath).ConfinesNodePorts = true;
 
-        await Eventually.UntilAsync(() => new NetworkCache(scratch.DirectoryPath).Guards == all, () => "the file");
+        await Eventually.UntilAsync(() => new NetworkCache(scratch.DirectoryPath).ConfinesNodePorts, () => "the file");
     }
 
     // The Service's endpoint is port 53 of the node's pod.
-    private static void SetService(GuardedNode node, ServiceSpec spec, NetworkGuards guards)
+    private static void SetService(GuardedNode node, ServiceSpec spec, bool confinesNodePorts)
     {
         var service = new Service { Metadata = new() { Name = "dns", Namespace = "default" }, Spec = spec };
         var slice = new EndpointSlice
@@ -145,9 +130,8 @@ public sealed class NetworkGuardTests
             Ports = [new() { Port = 53 }],
             Endpoints = [new() { Addresses = [$"{node.Pod.Address}"] }],
         };
-        var confinedTo = guards.ConfinesNodePorts ? node.Host.Address : null;
+        var confinedTo = confinesNodePorts ? node.Host.Address : null;
         var rules = new ServiceDnatRules(service, [slice], "n1", nodeAddress: null, external: null, confinedTo);
-        node.Rules.SetGuards(guards);
         node.Rules.Set("services", PodCidr, [.. rules.Build(long.MaxValue)]);
     }
 

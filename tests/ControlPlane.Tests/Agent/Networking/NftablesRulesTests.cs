@@ -6,7 +6,6 @@ using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.Peers;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Harness;
 using Microsoft.Extensions.Logging.Abstractions;
 
@@ -67,7 +66,6 @@ public sealed class NftablesRulesTests
     [Theory]
     [InlineData(AddressFamily.InterNetwork)]
     [InlineData(AddressFamily.InterNetworkV6)]
-    [Trait("FeatureOff", "dead-connections"), Trait("FeatureOn", "dead-connections")]
     public void Only_the_connections_through_the_Service_that_an_endpoint_has_left_are_aborted(AddressFamily family) =>
         InOwnNetwork(rules =>
         {
@@ -78,18 +76,11 @@ public sealed class NftablesRulesTests
             var kept = left with { Port = 81 };
             rules.Set("services", Range, [left, kept]);
             using Socket orphan = Connect(left), other = Connect(kept);
-            var enabled = new ClusterSettings(new Dictionary<string, string> { ["dead-connections"] = "true" });
             var orphans = new OrphanedConnections(
-                () => enabled, () => rules.Wanted, _ => peer, _ => null, TimeProvider.System, NullLogger.Instance);
+                () => rules.Wanted, _ => peer, _ => null, TimeProvider.System, NullLogger.Instance);
             Assert.Empty(orphans.FindPeers());
 
             rules.Set("services", Range, [left with { Targets = [] }, kept]);
-            var disabled = new OrphanedConnections(() => ClusterSettings.Absent, () => rules.Wanted, _ => peer,
-                _ => null, TimeProvider.System, NullLogger.Instance);
-            Assert.Empty(disabled.FindPeers());
-            disabled.Abort([peer]);
-            Assert.Equal(1, orphan.Send([1]));
-
             Assert.Equal(peer, Assert.Single(orphans.FindPeers()));
             orphans.Abort([peer]);
 
@@ -116,9 +107,8 @@ public sealed class NftablesRulesTests
         var successor = IPEndPoint.Parse("127.1.0.6:80");
         var web = new DnatRule(ClusterIp, DnatRule.Tcp, 80, [(IPEndPoint)pod.LocalEndpoint]);
         var database = web with { Port = 5432, LeadsToPrimary = true };
-        var enabled = new ClusterSettings(new Dictionary<string, string> { ["dead-connections"] = "true" });
         var orphans = new OrphanedConnections(
-            () => enabled, () => rules.Wanted, _ => null, _ => null, TimeProvider.System, NullLogger.Instance);
+            () => rules.Wanted, _ => null, _ => null, TimeProvider.System, NullLogger.Instance);
         rules.Set("services", Range, [web, database]);
         using var visitor = new TcpClient($"{ClusterIp}", web.Port);
         using var writer = new TcpClient($"{ClusterIp}", database.Port) { ReceiveTimeout = TimeoutMs };

@@ -4,7 +4,6 @@ using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.Services;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Harness;
@@ -18,7 +17,7 @@ public sealed class SharedBudgetTests : IDisposable
 
     private NetworkCache Cache => new(_data.DirectoryPath);
 
-    /// <summary>Returns budgets without tenant isolation. Their directory is absent, so nothing is saved.</summary>
+    /// <summary>Returns budgets whose directory is absent, so that nothing is saved.</summary>
     internal static NodeBudgets Unsaved() =>
         new(new NetworkCache(Path.Combine(Path.GetTempPath(), $"{Guid.NewGuid()}")));
 
@@ -36,7 +35,7 @@ public sealed class SharedBudgetTests : IDisposable
             costs[(random.Next(20), random.Next(3))] = random.Next(1 << random.Next(10));
             var claims = costs.Select(one => new BudgetClaim($"{one.Key.Space}", $"{one.Key}", one.Value)).ToList();
             var before = budget.Granted;
-            var results = claims.Zip(budget.Allocate(claims, limitsNamespaces: true)).ToList();
+            var results = claims.Zip(budget.Allocate(claims)).ToList();
             foreach (var (claim, grant) in results)
             {
                 Assert.Equal(grant.Shortage is null ? claim.Cost : before.GetValueOrDefault(claim.Key), grant.Amount);
@@ -52,23 +51,21 @@ public sealed class SharedBudgetTests : IDisposable
         Assert.NotEqual(0, shortages);
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void A_small_user_fits_after_large_ones_took_the_shared_sum(bool limitsNamespaces)
+    [Fact]
+    public void A_small_user_fits_after_large_ones_took_the_shared_sum()
     {
         var budget = new SharedBudget("rules", 1000, 200);
         var claims = Enumerable.Range(0, 7).Select(space => new BudgetClaim($"{space}", $"{space}", 200)).ToList();
-        budget.Allocate(claims, limitsNamespaces);
+        budget.Allocate(claims);
         Assert.Equal([200, 200, 200, 200, 200, 0, 0, 10],
-            budget.Allocate([.. claims, new("blue", "blue", 10)], limitsNamespaces).Select(grant => grant.Amount));
+            budget.Allocate([.. claims, new("blue", "blue", 10)]).Select(grant => grant.Amount));
     }
 
     [Fact]
     public void An_older_service_that_grows_displaces_no_other_even_after_a_restart()
     {
         var young = ("young", Ports: 7000, Pods: 2);
-        Assert.Equal(["old 2000x1", "young 7000x2"], Serve(Isolated(), ("old", 2000, 1), young));
+        Assert.Equal(["old 2000x1", "young 7000x2"], Serve(new(Cache), ("old", 2000, 1), young));
 
         // Each call starts from the files, as a restarted agent does.
         Assert.Equal(["old 2000x1", "young 7000x2", "old: each port reaches only some of its endpoints"],
@@ -80,10 +77,10 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
-    public void Enabling_isolation_keeps_what_is_served()
+    public void A_namespace_above_its_limit_keeps_what_is_served()
     {
-        Assert.Equal(["big 300x100"], Serve(new(Cache), ("big", 300, 100)));
-        Assert.Equal(["big 300x100", "new: it is not served"], Serve(Isolated(), ("big", 300, 100), ("new", 1, 1)));
+        Cache.SaveGrants("service", new Dictionary<string, long> { ["red/big"] = 100_000 });
+        Assert.Equal(["big 300x100", "new: it is not served"], Serve(new(Cache), ("big", 300, 100), ("new", 1, 1)));
     }
 
     [Fact]
@@ -105,7 +102,7 @@ public sealed class SharedBudgetTests : IDisposable
     {
         var first = PodWith("first", 3000);
         var second = PodWith("second", 3000);
-        var rules = new HostPortRules(Isolated(), Cache);
+        var rules = new HostPortRules(new NodeBudgets(Cache), Cache);
         Assert.Equal(3000, rules.Add(first, IPAddress.Loopback, isAdopted: false, out _).Length);
         Assert.Empty(rules.Add(second, IPAddress.Loopback, isAdopted: false, out var shortage));
         Assert.Equal("needs 3000 host ports, and its namespace may use 5000 in total", shortage);
@@ -165,9 +162,10 @@ public sealed class SharedBudgetTests : IDisposable
     {
         var (grown, _) = ServiceWith("big", 251, 0);
         var before = grown with { Spec = grown.Spec with { Ports = grown.Spec.Ports[1..] } };
+        Cache.SaveGrants("port", new Dictionary<string, long> { ["red/big"] = 250 });
         Assert.Empty(await ExposeAsync(before, new(Cache)));
-        Assert.Contains("so only 250 are open", Assert.Single(await ExposeAsync(grown, Isolated())).Message);
-        Assert.Empty(await ExposeAsync(before, Isolated()));
+        Assert.Contains("so only 250 are open", Assert.Single(await ExposeAsync(grown, new(Cache))).Message);
+        Assert.Empty(await ExposeAsync(before, new(Cache)));
 
         async Task<List<NetworkWarning<Service>>> ExposeAsync(Service service, NodeBudgets budgets)
         {
@@ -184,14 +182,6 @@ public sealed class SharedBudgetTests : IDisposable
 
     private LoadBalancerPorts CreatePorts(Func<DnatRule, bool> isForwarded) =>
         new(isForwarded, Cache, TimeProvider.System, NullLogger.Instance);
-
-    private NodeBudgets Isolated()
-    {
-        var budgets = new NodeBudgets(Cache);
-        var switches = new Dictionary<string, string> { [ClusterFeature.TenantIsolation.Name] = "true" };
-        budgets.Apply(new ClusterSettings(switches));
-        return budgets;
-    }
 
     // Returns "NAME PORTSxENDPOINTS" for each served Service, and then the effect that each warning names.
     private static List<string> Serve(NodeBudgets budgets, params (string Name, int Ports, int Pods)[] wanted)

@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Agent.Nodes;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Nodes;
@@ -52,7 +50,6 @@ public sealed class NodeFenceTests : IAsyncDisposable
     [Fact]
     public async Task A_copy_that_took_a_node_without_volumes_yields_to_the_host_with_its_address()
     {
-        EnableFeature();
         await StopAsync(await RegisterAsync("original", Original, hasVolumes: false));
         var copy = Start(CopyOf("original"), Original, isOnLink: false);
         await copy.Updater.WhenRegistered.OrTimeoutAsync();
@@ -126,10 +123,8 @@ public sealed class NodeFenceTests : IAsyncDisposable
     }
 
     [Fact]
-    [Trait("FeatureOn", "lost-address")]
     public async Task A_node_is_not_ready_while_its_host_lacks_the_address()
     {
-        EnableFeature();
         var host = await RegisterAsync("original", Original, hasVolumes: true);
         host.IsOnLink = false;
         await Eventually.UntilAsync(() => !Stored.IsReady, () => "a node that is not ready");
@@ -140,30 +135,16 @@ public sealed class NodeFenceTests : IAsyncDisposable
         await Eventually.UntilAsync(() => Stored.IsReady, () => "a ready node");
     }
 
-    [Theory]
-    [Trait("FeatureOff", "lost-address")]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_node_stays_ready_behind_NAT_and_without_the_feature(bool isBehindNat)
+    [Fact]
+    public async Task A_node_behind_NAT_stays_ready()
     {
-        if (isBehindNat) EnableFeature();
-        var host = Start("original", Original, isOnLink: !isBehindNat);
+        var host = Start("original", Original, isOnLink: false);
         await host.Updater.WhenRegistered.OrTimeoutAsync();
-        host.IsOnLink = false;
         var before = Renewals();
         await Eventually.UntilAsync(() => Renewals() > before + 2, () => "renewals");
         Assert.True(Stored.IsReady);
 
         int Renewals() => _api.AttemptedWrites.Count(write => write.Contains("leases/"));
-    }
-
-    private void EnableFeature()
-    {
-        _api.Create(Namespace.Resource, RuntimeNode.Parse("metadata: {name: kube-system}"));
-        _api.Create(ConfigMap.Resource, RuntimeNode.Parse("""
-            metadata: {name: controlplane-features, namespace: kube-system}
-            data: {lost-address: "true"}
-            """));
     }
 
     private string CopyOf(string directory)

@@ -1,10 +1,6 @@
-using System.Text;
-using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Runtimes.Containers;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -17,23 +13,14 @@ namespace ControlPlane.Tests.Agent.Nodes;
 public sealed class SystemPriorityTests
 {
     [Theory]
-    [InlineData(true, null, "8Gi", "3900m 7936Mi")]
-    [InlineData(true, null, "1000Mi", "3900m 900Mi")]
-    [InlineData(false, null, "8Gi", "4 8Gi")]
-    [InlineData(false, "memory=1Gi", "8Gi", "4 7Gi")]
-    [InlineData(true, "cpu=5,memory=0", "8Gi", "0 8Gi")]
-    [Trait("FeatureOff", "system-reserved"), Trait("FeatureOn", "system-reserved")]
+    [InlineData(null, "8Gi", "3900m 7936Mi")]
+    [InlineData(null, "1000Mi", "3900m 900Mi")]
+    [InlineData("memory=1Gi", "8Gi", "4 7Gi")]
+    [InlineData("cpu=5,memory=0", "8Gi", "0 8Gi")]
     public async Task A_node_registers_its_capacity_less_the_reservation(
-        bool isEnabled, string? flag, string memory, string allocatable)
+        string? flag, string memory, string allocatable)
     {
         var api = new TestApi();
-        api.Create(Namespace.Resource, new() { ["metadata"] = new JsonObject { ["name"] = "kube-system" } });
-        var switches = $$"""
-            {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "{{ClusterFeature.Key.Name}}"},
-             "data": {"system-reserved": "{{(isEnabled ? "true" : "false")}}"} }
-            """;
-        await api.CreateAsync(
-            ConfigMap.Resource, "kube-system", Encoding.UTF8.GetBytes(switches), WriteQuery.Default, default);
         await using var agent = new TestAgent(api, change: options => options with
         {
             Capacity = NodeCapacity.Parse($"cpu=4,memory={memory}"),

@@ -3,8 +3,6 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Reclaim;
 using ControlPlane.Agent.Usage;
-using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
@@ -77,8 +75,7 @@ public sealed class ReclaimRuleTests
     }
 
     [Fact]
-    [Trait("FeatureOff", "reclaim"), Trait("FeatureOn", "reclaim")]
-    public async Task A_noisy_offer_is_written_once_a_minute_a_drop_at_once_and_none_without_the_feature()
+    public async Task A_noisy_offer_is_written_once_a_minute_and_a_drop_at_once()
     {
         var api = new TestApi();
         var time = new FakeTimeProvider();
@@ -86,13 +83,9 @@ public sealed class ReclaimRuleTests
         var firstEviction = new TaskCompletionSource();
         var nextEviction = new TaskCompletionSource();
         await using var tasks = new TaskSupervisor(NullLogger.Instance, time);
-        await using var reporter = new RevocableReporter(api, "n1", ReadOffer, tasks, time, NullLogger.Instance);
+        var reporter = new RevocableReporter(api, "n1", ReadOffer, tasks, time, NullLogger.Instance);
         reporter.OnNodeChanged(node.As<Node>());
-        Assert.Null(await ReportAsync(1000));
-        api.Create(Namespace.Resource, Given.Parse("{'metadata':{'name':'kube-system'}}"));
-        api.Create(ConfigMap.Resource, Given.Parse(
-            "{'metadata':{'namespace':'kube-system','name':'controlplane-features'},'data':{'reclaim':'true'}}"));
-        await UntilReportedAsync(1000);
+        Assert.Equal(1000, await ReportAsync(1000));
         var versions = new HashSet<long>();
         for (var second = 1; second < 600; second++)
         {
@@ -113,14 +106,9 @@ public sealed class ReclaimRuleTests
         await tasks.DisposeAsync();
 
         Assert.Equal(700, await ReportAsync(700));
-        api.Delete(ClusterFeature.Key, new());
-        await UntilReportedAsync(null);
 
         (Task, RevocableCapacity?) ReadOffer() => firstEviction.Task.IsCompleted
             ? (nextEviction.Task, null) : (firstEviction.Task, new RevocableCapacity(900, 0, time.GetUtcNow()));
-
-        Task UntilReportedAsync(long? milli) => Eventually.UntilAsync(
-            async () => await ReportAsync(1000) == milli, () => "the switch is seen");
 
         async Task<long?> ReportAsync(long milli)
         {
@@ -177,24 +165,21 @@ public sealed class ReclaimRuleTests
     }
 
     [Theory]
-    [InlineData(9500, 10_000, true, true)]
-    [InlineData(9500, 10_000, false, false)]
-    [InlineData(6000, 10_000, true, false)]
-    [InlineData(1000, 1000, true, false)]
-    [InlineData(9500, 0, true, false)]
+    [InlineData(9500, 10_000, true)]
+    [InlineData(6000, 10_000, false)]
+    [InlineData(1000, 1000, false)]
+    [InlineData(9500, 0, false)]
     public void An_eviction_or_an_OOM_kill_counts_only_if_the_borrower_has_filled_its_node(
-        long usedBytes, long lendableBytes, bool isEnabled, bool counts)
+        long usedBytes, long lendableBytes, bool counts)
     {
         var victim = new Borrower(PodOf("a", Revocable), default, usedBytes, IsEvicted: false)
         {
             LendableBytesMax = lendableBytes,
         };
-        var switches = new Dictionary<string, string> { ["eviction-order"] = isEnabled ? "true" : "false" };
-        var settings = new ClusterSettings(switches);
         var exit = new PodInput.Exited(0, 0, 137, default, "OOMKilled") { Usage = new(TimeSpan.Zero, usedBytes) };
 
-        var eviction = BorrowerVictims.EvictionOf(victim, PodInput.Stop.Revocation("low memory"), settings);
-        var kill = BorrowerVictims.OfOomKill(victim.Pod, PodInput.Stop.OomKill(exit), lendableBytes, settings);
+        var eviction = BorrowerVictims.EvictionOf(victim, PodInput.Stop.Revocation("low memory"));
+        var kill = BorrowerVictims.OfOomKill(victim.Pod, PodInput.Stop.OomKill(exit), lendableBytes);
 
         Assert.Equal(counts, eviction.EvictionMessage!.EndsWith("raise its memory request.", StringComparison.Ordinal));
         Assert.Equal(counts, kill.EvictionMessage!.EndsWith("raise its memory request.", StringComparison.Ordinal));

@@ -41,10 +41,8 @@ public sealed class NodeIsolationTests
         AssertNoIpv6(node, "p");
     }
 
-    [Theory(Explicit = true)]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task With_private_pods_a_node_without_a_range_does_not_lend_its_network(bool isEnabled)
+    [Fact(Explicit = true)]
+    public async Task A_node_without_a_range_does_not_lend_its_network()
     {
         using var scratch = new Scratch();
         var time = TimeProvider.System;
@@ -53,22 +51,20 @@ public sealed class NodeIsolationTests
         var pod = api.Find<Pod>("default", "p")!;
         await using var network =
             new HostNetworking(scratch.DirectoryPath, IPAddress.Loopback, "n1", null!, time, NullLogger.Instance);
-        network.SetGuards(new NetworkGuards { DropsNeighbors = isEnabled });
 
-        var failure = Record.Exception(() => network.SetUpPod(pod, 0, scratch["network"], isFirst: false));
-
-        Assert.Equal(isEnabled ? typeof(PodSandboxException) : null, failure?.GetType());
+        Assert.Throws<PodSandboxException>(() => network.SetUpPod(pod, 0, scratch["network"], isFirst: false));
     }
 
     [Theory(Explicit = true)]
-    [InlineData("strict-balancers", "ns", "Pending")]
-    [InlineData("strict-balancers", "default", "Running")]
-    [InlineData("reclaim", "ns", "Running")]
-    public async Task A_host_port_does_not_displace_the_balancer_of_another_namespace(
-        string feature, string owner, string phase)
+    [InlineData("ns", "Pending")]
+    [InlineData("default", "Running")]
+    public async Task A_host_port_does_not_displace_the_balancer_of_another_namespace(string owner, string phase)
     {
         const int Port = 8_047;
-        var api = ApiWith("load-balancer", feature);
+        var api = new TestApi();
+        api.Create(Namespace.Resource, Parse("metadata: {name: kube-system}"));
+        api.Create(ConfigMap.Resource, Parse(
+            "{metadata: {name: controlplane-features, namespace: kube-system}, data: {load-balancer: 'true'}}"));
         api.Create(Service.Resource, Parse($$"""
             metadata: {name: s, namespace: {{owner}} }
             spec: {type: LoadBalancer, ports: [{port: {{Port}} }]}
@@ -89,17 +85,14 @@ public sealed class NodeIsolationTests
         await node.Agent.UntilAsync("p", phase);
     }
 
-    [Theory(Explicit = true)]
-    [InlineData("reclaim", "all")]
-    [InlineData("gpu-requests", "void")]
-    [Trait("FeatureOff", "gpu-requests"), Trait("FeatureOn", "gpu-requests")]
-    public async Task An_image_alone_does_not_give_a_container_the_gpus(string feature, string expected)
+    [Fact(Explicit = true)]
+    public async Task An_image_alone_does_not_give_a_container_the_gpus()
     {
         await using var node = await StartAsync(
-            AgentRuntime.Images, ApiWith(feature), options => options with { Capacity = WithGpus });
+            AgentRuntime.Images, new TestApi(), options => options with { Capacity = WithGpus });
         node.AddImage("cuda", Busybox(Parse("Env: [NVIDIA_VISIBLE_DEVICES=all]")));
         const string Main = "image: cuda, script: 'echo -n $NVIDIA_VISIBLE_DEVICES'";
-        Assert.Equal(expected, await node.RunAsync("plain", $"containers: [{{{Main}}}]"));
+        Assert.Equal("void", await node.RunAsync("plain", $"containers: [{{{Main}}}]"));
         Assert.Equal("1", await node.RunAsync(
             "explicit", $"containers: [{{{Main}, env: [{{name: NVIDIA_VISIBLE_DEVICES, value: '1'}}]}}]"));
     }
@@ -108,7 +101,7 @@ public sealed class NodeIsolationTests
     public async Task A_new_plugin_assigns_no_gpu_while_an_earlier_pod_uses_one()
     {
         await using var agent = new TestAgent(
-            ApiWith("device-plugins"), change: options => options with { Capacity = WithGpus });
+            new TestApi(), change: options => options with { Capacity = WithGpus });
         await agent.Host.StartAsync(default);
         AddPod("earlier");
         await agent.UntilAsync("earlier", "Running");
@@ -134,15 +127,5 @@ public sealed class NodeIsolationTests
         var link = PodNetworks.LinkTo(IPAddress.Parse(node.Agent.Pod(pod).Text("status", "podIP")));
         Assert.Equal("1\n", File.ReadAllText($"/proc/sys/net/ipv6/conf/{link}/disable_ipv6"));
         Assert.DoesNotContain(link, File.ReadAllText("/proc/net/if_inet6"));
-    }
-
-    private static TestApi ApiWith(params string[] features)
-    {
-        var api = new TestApi();
-        api.Create(Namespace.Resource, Parse("metadata: {name: kube-system}"));
-        var switches = string.Join(", ", features.Select(name => $"{name}: 'true'"));
-        api.Create(ConfigMap.Resource,
-            Parse($"{{metadata: {{name: {ClusterFeature.Key.Name}, namespace: kube-system}}, data: {{{switches}}}}}"));
-        return api;
     }
 }

@@ -239,7 +239,6 @@ public sealed class CsiVolumeTests : IAsyncDisposable
     }
 
     [Fact(Explicit = true)]
-    [Trait("FeatureOn", "device-plugins")]
     public async Task A_pod_waits_for_its_volume_and_for_a_restarting_device_plugin_which_prepares_the_device_once()
     {
         await StartAsync();

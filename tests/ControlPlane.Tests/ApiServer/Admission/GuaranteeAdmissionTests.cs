@@ -1,5 +1,4 @@
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
@@ -11,19 +10,14 @@ namespace ControlPlane.Tests.ApiServer.Admission;
 public sealed class GuaranteeAdmissionTests
 {
     [Theory]
-    [InlineData("true", "default", "n1", 2, true)]
-    [InlineData("true", "default", "n1", 1, false)]
-    [InlineData("true", "default", "n2", 2, false)]
-    [InlineData("true", "gold", "n1", 2, false)]
-    [InlineData("false", "default", "n1", 2, false)]
-    [Trait("FeatureOff", "tenant-isolation"), Trait("FeatureOn", "tenant-isolation")]
+    [InlineData("default", "n1", 2, true)]
+    [InlineData("default", "n1", 1, false)]
+    [InlineData("default", "n2", 2, false)]
+    [InlineData("gold", "n1", 2, false)]
     public async Task A_pod_with_a_node_name_cannot_take_what_is_freed_for_another_queues_guarantee(
-        string isolation, string @namespace, string nodeName, int cpu, bool isRejected)
+        string @namespace, string nodeName, int cpu, bool isRejected)
     {
         await using var api = await TestPipeline.StartAsync();
-        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
-        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
-            $"metadata: {{namespace: kube-system}}, data: {{tenant-isolation: '{isolation}'}}");
         await api.CreateAsync(Queue.Resource, "gold", "spec: {guarantee: {cpu: 2}}");
         await api.CreateAsync(Namespace.Resource, "gold", "metadata: {labels: {controlplane.dev/queue: gold}}");
         await api.CreateAsync(Node.Resource, "n1", "status: {allocatable: {cpu: 4}}");

@@ -2,8 +2,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Kinds.ServiceAccounts;
@@ -110,15 +108,12 @@ public sealed class PodAdmissionTests
     }
 
     [Fact]
-    [Trait("FeatureOff", "runtime-classes"), Trait("FeatureOn", "runtime-classes")]
-    public async Task A_missing_RuntimeClass_is_rejected_once_the_feature_is_enabled()
+    public async Task A_missing_RuntimeClass_rejects_only_a_new_pod()
     {
         await using var api = await TestPipeline.StartAsync();
         const string Spec = $"spec: {{runtimeClassName: runsc, {Plain}}}";
-        var stored = await api.CreateAsync(Pod.Resource, "before", Spec);
-        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
-        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
-            "metadata: {namespace: kube-system}, data: {runtime-classes: 'true'}");
+        var stored = await api.CreateAsync(Pod.Resource, "before", $"spec: {{{Plain}}}");
+        await api.OverwriteAsync(stored, pod => pod["spec"]!["runtimeClassName"] = "runsc");
 
         var error = await Assert.ThrowsAsync<ApiException>(() => api.CreateAsync(Pod.Resource, "p", Spec));
         Assert.Contains("is forbidden: pod rejected: RuntimeClass \"runsc\" not found", error.Message);

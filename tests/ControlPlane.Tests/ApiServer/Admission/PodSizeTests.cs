@@ -1,7 +1,5 @@
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Tests.ApiServer.Writes;
 
@@ -14,15 +12,15 @@ public sealed class PodSizeTests
     [InlineData("volumes: [*]", "{name: v#}", 500, 501, "has 501 volumes")]
     [InlineData("affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [*]}}",
         "{topologyKey: k#}", 64, 65, "has 65 pod affinity terms")]
-    [InlineData("securityContext: {supplementalGroups: [*]}", "#", 19_900, 20_000, "allows 20000; shorten")]
-    public async Task With_tenant_isolation_a_large_pod_or_template_is_rejected_and_a_stored_one_stays_writable(
+    [InlineData("securityContext: {supplementalGroups: [*]}", "#", 19_900, 20_000, "the limit is 20000; shorten")]
+    public async Task A_large_pod_or_template_is_rejected_and_a_stored_one_stays_writable(
         string field, string element, int accepted, int rejected, string message)
     {
         await using var api = await TestPipeline.StartAsync();
-        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
-        var old = await api.CreateAsync(Pod.Resource, "old", Spec(rejected));
-        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
-            "metadata: {namespace: kube-system}, data: {tenant-isolation: 'true'}");
+        var old = await api.CreateAsync(Pod.Resource, "old", Spec(accepted));
+        var name = field.Split(':')[0];
+        await api.OverwriteAsync(
+            old, pod => pod["spec"]![name] = TestPipeline.Parse(Spec(rejected))["spec"]![name]!.DeepClone());
 
         await api.PatchAsync(old.Key, "metadata: {labels: {a: b}}");
         await api.CreateAsync(Pod.Resource, "largest", Spec(accepted));

@@ -43,7 +43,6 @@ public sealed class ReservedNameTests
     [Theory]
     [InlineData("controlplane-features")]
     [InlineData("cluster-network")]
-    [Trait("FeatureOff", "kept-settings"), Trait("FeatureOn", "kept-settings")]
     public async Task The_deletion_of_the_clusters_settings_must_be_forced(string name)
     {
         await using var api = await TestPipeline.StartAsync();
@@ -52,9 +51,6 @@ public sealed class ReservedNameTests
         await api.CreateAsync(ConfigMap.Resource, ClusterRanges.ConfigMapName, InSystem);
         var key = ClusterFeature.Key with { Name = name };
         var plain = new DeleteRequest(TestPipeline.Request().Caller, null, null, null, null, DryRun: true, []);
-        Assert.True((await api.Pipeline.DeleteAsync(key, plain, default)).IsGone);
-
-        await api.PatchAsync(ClusterFeature.Key, "data: {kept-settings: 'true'}");
 
         var rejection = await Assert.ThrowsAsync<ApiException>(() => api.Pipeline.DeleteAsync(key, plain, default));
         Assert.Contains($"{name} --force --grace-period=0", rejection.Message);
@@ -83,7 +79,7 @@ public sealed class ReservedNameTests
             await api.CreateAsync(row.Resource, name, "metadata: {namespace: default}", AsAlice);
         }
 
-        await RejectedAsync(403, api.PatchAsync(ClusterFeature.Key, "data: {network-policy: 'false'}", AsAlice));
+        await RejectedAsync(403, api.PatchAsync(ClusterFeature.Key, "data: {ingress: 'false'}", AsAlice));
         await RejectedAsync(
             403, api.CreateAsync(Secret.Resource, "innocent", $"{InSystem}, type: controlplane.dev/plugin", AsAlice));
         await api.CreateAsync(ConfigMap.Resource, "user-settings", InSystem, AsAlice);
@@ -117,7 +113,7 @@ public sealed class ReservedNameTests
         await using var api = await TestPipeline.StartAsync();
         var request = TestPipeline.Request();
         var pod = await api.CreateAsync(
-            Pod.Resource, "p", $"{Annotated(name, "x")}, spec: {{runtimeClassName: absent, {Containers}}}", request);
+            Pod.Resource, "p", $"{Annotated(name, "x")}, spec: {{{Containers}}}", request);
         Assert.Null(ValueOf(pod, name));
         Assert.Contains($"metadata.annotations[{name}]: has no effect: the system sets it", request.Warnings);
     }

@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
@@ -60,19 +58,14 @@ public sealed class TaskAdmissionTests
     }
 
     [Theory]
-    [InlineData(true, "{}", "true", "300")]
-    [InlineData(false, "{}", "true", null)]
-    [InlineData(true, "{}", "false", null)]
-    [InlineData(true, "{controlplane.dev/resume: 'true'}", "true", null)]
-    [InlineData(true, "{controlplane.dev/lost-after-seconds: never}", "true", "never")]
-    [Trait("FeatureOff", "lost-tasks"), Trait("FeatureOn", "lost-tasks")]
+    [InlineData("{}", "true", "300")]
+    [InlineData("{}", "false", null)]
+    [InlineData("{controlplane.dev/resume: 'true'}", "true", null)]
+    [InlineData("{controlplane.dev/lost-after-seconds: never}", "true", "never")]
     public async Task Only_a_repeatable_task_is_given_up_by_default(
-        bool isEnabled, string annotations, string readOnly, string? expected)
+        string annotations, string readOnly, string? expected)
     {
         await using var api = await TestPipeline.StartAsync();
-        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
-        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
-            $"metadata: {{namespace: kube-system}}, data: {{lost-tasks: '{(isEnabled ? "true" : "false")}'}}");
         var claim = $"{{name: v, persistentVolumeClaim: {{claimName: c, readOnly: {readOnly}}}}}";
         var pod = await api.CreateAsync(Pod.Resource, "task",
             $"metadata: {{labels: {{{JobMarkers.NameLabel}: a}}, annotations: {annotations}}}, "
@@ -81,18 +74,13 @@ public sealed class TaskAdmissionTests
     }
 
     [Theory]
-    [InlineData("true", "true", "null", "900")]
-    [InlineData("false", "true", "null", null)]
-    [InlineData("true", "false", "null", null)]
-    [InlineData("true", "true", "60", null)]
-    [Trait("FeatureOff", "unattached-shells"), Trait("FeatureOn", "unattached-shells")]
+    [InlineData("true", "null", "900")]
+    [InlineData("false", "null", null)]
+    [InlineData("true", "60", null)]
     public async Task Only_a_task_on_a_terminal_without_a_time_limit_needs_a_session(
-        string isEnabled, string tty, string deadline, string? expected)
+        string tty, string deadline, string? expected)
     {
         await using var api = await TestPipeline.StartAsync();
-        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
-        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
-            $"metadata: {{namespace: kube-system}}, data: {{unattached-shells: '{isEnabled}'}}");
         var pod = await api.CreateAsync(Pod.Resource, "task", $"metadata: {{labels: {{{JobMarkers.NameLabel}: a}}}}, "
             + $"spec: {{containers: [{{name: a, image: a, tty: {tty}}}], activeDeadlineSeconds: {deadline}}}");
         Assert.Equal(expected, pod.ToDocument().TextOrNull("metadata", "annotations", JobMarkers.UnattachedSeconds));

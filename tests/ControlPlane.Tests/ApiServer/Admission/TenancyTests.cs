@@ -1,4 +1,6 @@
 using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -74,15 +76,22 @@ public sealed class TenancyTests
     }
 
     [Fact]
-    public async Task With_tenant_isolation_a_namespace_gets_only_a_part_of_the_node_ports()
+    public async Task A_namespace_gets_only_a_part_of_the_node_ports()
     {
         const int Limit = ServiceAllocator.NodePortsPerNamespaceMax;
         await using var api = await TestPipeline.StartAsync();
-        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
         await api.CreateAsync(Namespace.Resource, "blue", "spec: {}");
-        var old = await api.CreateAsync(Service.Resource, "old", WithNodePorts(Limit + 2));
-        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
-            "metadata: {namespace: kube-system}, data: {tenant-isolation: 'true'}");
+        var old = await api.CreateAsync(Service.Resource, "old", WithNodePorts(Limit));
+        await api.OverwriteAsync(old, service =>
+        {
+            foreach (var port in (int[])[Limit + 1, Limit + 2])
+            {
+                var nodePort = Enumerable.Range(30_000, port).First(
+                    free => service.Items("spec", "ports").All(one => one.Number("nodePort") != free));
+                service["spec"]!["ports"]!.AsArray().Add((JsonNode)TestPipeline.Parse(
+                    $"name: p{port}, port: {port}, protocol: TCP, nodePort: {nodePort}"));
+            }
+        });
 
         await api.PatchAsync(old.Key, WithNodePorts(Limit + 1));
         await api.PatchAsync(old.Key, WithNodePorts(Limit - 1));
@@ -96,14 +105,10 @@ public sealed class TenancyTests
     }
 
     [Fact]
-    public async Task With_tenant_isolation_a_node_port_cannot_displace_a_load_balancer()
+    public async Task A_node_port_cannot_displace_a_load_balancer()
     {
         await using var api = await TestPipeline.StartAsync();
-        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
         await api.CreateAsync(Service.Resource, "public", Balancing(2));
-        await api.CreateAsync(Service.Resource, "before", Requesting(30_001));
-        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
-            "metadata: {namespace: kube-system}, data: {tenant-isolation: 'true'}");
 
         var error = await Assert.ThrowsAsync<ApiException>(
             () => api.CreateAsync(Service.Resource, "after", Requesting(30_000)));

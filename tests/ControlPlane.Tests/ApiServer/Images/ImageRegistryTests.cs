@@ -135,17 +135,10 @@ public sealed class ImageRegistryTests : IAsyncLifetime
     }
 
     [Fact]
-    [Trait("FeatureOff", "kept-images"), Trait("FeatureOn", "kept-images")]
     public async Task The_deletion_of_the_last_tag_of_an_image_in_use_must_be_forced()
     {
-        const string Maps = "/api/v1/namespaces/kube-system/configmaps";
         await PushAsync(_admin, "default/web", "1", First);
         await CreatePodAsync("n1", $"default/web@{First.Digest}");
-        await _admin.CodeAsync("POST", Maps, "metadata: {name: controlplane-features}");
-        await SwitchAsync("false");
-        await SendAsync(200, _admin, "DELETE", $"{Tags}/web.1?dryRun=All");
-
-        await SwitchAsync("true");
         await PushAsync(_admin, "default/web", "2", First);
         await SendAsync(200, _admin, "DELETE", $"{Tags}/web.2");
         await SendAsync(403, _admin, "DELETE", $"{Tags}/web.1", expected: "web.1 --force --grace-period=0");
@@ -153,9 +146,6 @@ public sealed class ImageRegistryTests : IAsyncLifetime
         await CollectLaterAsync();
         await SendAsync(200, _admin, "GET", $"default/web/manifests/{First.Digest}");
         await SendAsync(200, _admin, "DELETE", $"{Tags}/web.1?gracePeriodSeconds=0");
-
-        async Task SwitchAsync(string value) => Assert.Equal(
-            200, await _admin.CodeAsync("PATCH", $"{Maps}/controlplane-features", $"data: {{kept-images: '{value}'}}"));
     }
 
     [Theory]

@@ -5,22 +5,19 @@ namespace ControlPlane.Tests.ApiServer.Images;
 
 public sealed class RegistryShareTests
 {
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    [Trait("FeatureOff", "registry-shares"), Trait("FeatureOn", "registry-shares")]
-    public void A_team_that_fills_the_registry_leaves_half_to_the_others(bool isEnabled)
+    [Fact]
+    public void A_team_that_fills_the_registry_leaves_half_to_the_others()
     {
         using var scratch = new Scratch();
         var options = new ImageRegistryOptions(scratch["registry"]) { QuotaBytes = 1000, FreeMinBytes = 0 };
-        var blobs = new BlobStore(options, TimeProvider.System) { HasShares = () => isEnabled };
+        var blobs = new BlobStore(options, TimeProvider.System);
         var count = 0;
         while (Record.Exception(() => blobs.Charge("research", 100, isUpload: true)) is null) count++;
-        Assert.Equal(isEnabled ? 5 : 10, count);
-        Assert.Equal(isEnabled, Record.Exception(() => blobs.Charge("shop", 400, isUpload: true)) is null);
+        Assert.Equal(5, count);
+        Assert.Null(Record.Exception(() => blobs.Charge("shop", 400, isUpload: true)));
 
         // A copy from another server.
-        Assert.Equal(isEnabled, Record.Exception(() => blobs.Charge("research", 100)) is null);
+        Assert.Null(Record.Exception(() => blobs.Charge("research", 100)));
     }
 
     [Theory]

@@ -91,17 +91,13 @@ public sealed class OwnKindWriteTests
     }
 
     [Fact]
-    [Trait("FeatureOff", "queue-parents"), Trait("FeatureOn", "queue-parents")]
-    public async Task With_the_feature_a_queue_may_precede_its_parent_but_not_close_a_cycle()
+    public async Task A_queue_may_precede_its_parent_but_not_close_a_cycle()
     {
         await using var api = await StartAsync(level: 8);
         var request = TestPipeline.Request();
-        Task<ResourceObject> CreateAsync() => api.CreateAsync(Queue.Resource, "a", "spec: {parent: b}", request);
-        Assert.Contains("create it first", (await Assert.ThrowsAsync<ApiException>(CreateAsync)).Message);
+        var queue = await api.CreateAsync(Queue.Resource, "a", "spec: {parent: b}", request);
 
-        await api.PatchAsync(ClusterFeature.Key, "data: {queue-parents: 'true'}");
-
-        Assert.Equal("Ready=False Pending", ConditionsOf(await CreateAsync()));
+        Assert.Equal("Ready=False Pending", ConditionsOf(queue));
         Assert.StartsWith("spec.parent: there is no queue \"b\"", Assert.Single(request.Warnings));
         var cycle = await Assert.ThrowsAsync<ApiException>(
             () => api.CreateAsync(Queue.Resource, "b", "spec: {parent: a}"));

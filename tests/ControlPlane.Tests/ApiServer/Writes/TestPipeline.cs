@@ -10,10 +10,13 @@ using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Writes;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
+using ControlPlane.Store;
+using ControlPlane.Store.Commands;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
 
@@ -61,6 +64,16 @@ internal sealed class TestPipeline(AdmissionPlugin? plugin) : IAsyncDisposable
     public Task<ResourceObject> PatchAsync(
         ResourceKey key, string members, WriteRequest? request = null, string? subresource = null) =>
         Pipeline.PatchAsync(key, subresource, PatchKind.Merge, Parse(members), request ?? Request(), default);
+
+    /// <summary>Changes an object without admission, as if an earlier release had stored it so.</summary>
+    public async Task OverwriteAsync(ResourceObject stored, Action<JsonObject> change)
+    {
+        var document = stored.ToDocument();
+        change(document);
+        var key = ObjectKeys.Of(stored.Resource, stored.Namespace, stored.Name);
+        var put = new Operation.Put(key, StoredForm.Encode(document), LeaseId.None);
+        await Store.ProposeAsync(new Transaction([], [put], []), default);
+    }
 
     public ValueTask DisposeAsync() => Pipeline.DisposeAsync();
 }

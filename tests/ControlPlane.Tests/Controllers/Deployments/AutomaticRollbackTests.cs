@@ -1,9 +1,6 @@
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Views;
-using ControlPlane.Tests.ApiServer.Writes;
 
 namespace ControlPlane.Tests.Controllers.Deployments;
 
@@ -16,12 +13,11 @@ public sealed class AutomaticRollbackTests
     private string? Progress => Stored.Status.Conditions.Find("Progressing")!.Reason;
 
     [Theory]
-    [Trait("FeatureOn", "keep-template")]
     [InlineData("RollingUpdate")]
     [InlineData("Recreate")]
     public void The_good_revision_runs_through_scaling_until_the_template_changes(string strategy)
     {
-        FailRollout(strategy, isEnabled: true);
+        FailRollout(strategy);
         Assert.Equal(("broken", "good=1", "ProgressDeadlineExceeded"), (Image(), Sizes(), Progress));
         Assert.True(Stored.Status.Conditions.IsTrue(Revisions.RolledBack));
 
@@ -40,7 +36,7 @@ public sealed class AutomaticRollbackTests
     [Fact]
     public void A_failed_template_that_returns_gets_a_whole_deadline()
     {
-        FailRollout("RollingUpdate", isEnabled: true);
+        FailRollout("RollingUpdate");
         Run(SetImage("worse"), "wait 4", "gone all");
 
         Run(SetImage("broken"), "wait 2");
@@ -49,25 +45,18 @@ public sealed class AutomaticRollbackTests
         Assert.Equal(("good=1", "ProgressDeadlineExceeded"), (Sizes(), Progress));
     }
 
-    [Theory]
-    [Trait("FeatureOff", "keep-template")]
-    [InlineData(false, "tier")]
-    [InlineData(true, AppLabels.App)]
-    public void Without_the_feature_and_for_an_app_the_template_is_reverted(bool isEnabled, string label)
+    [Fact]
+    public void An_apps_template_is_reverted()
     {
-        FailRollout("RollingUpdate", isEnabled, label);
+        FailRollout("RollingUpdate", AppLabels.App);
         Assert.Equal(("good", "good=1", "NewReplicaSetAvailable"), (Image(), Sizes(), Progress));
     }
 
     private static string SetImage(string image) =>
         "patch deployments d {'spec':{'template':{'spec':{'containers':[{'name':'c','image':'" + image + "'}]}}}}";
 
-    private void FailRollout(string strategy, bool isEnabled, string label = "tier")
+    private void FailRollout(string strategy, string label = "tier")
     {
-        _stage.Api.Create(Namespace.Resource, TestPipeline.Parse("metadata: {name: kube-system}"));
-        _stage.Api.Create(ConfigMap.Resource, TestPipeline.Parse(
-            $"metadata: {{name: {ClusterFeature.Key.Name}, namespace: kube-system}}, "
-            + $"data: {{keep-template: '{(isEnabled ? "true" : "false")}'}}"));
         var create = $"create deployments {{'metadata':{{'name':'d','labels':{{'{label}':'a'}},'annotations':"
             + $"{{'{Revisions.RollbackOnFailure}':'true'}}}},'spec':{{'strategy':{{'type':'{strategy}'}},"
             + "'progressDeadlineSeconds':3,'selector':{'matchLabels':{'a':'b'}},'template':{'metadata':{'labels':"

@@ -26,7 +26,7 @@ public sealed class IngressControllerTests
 
     private readonly IngressMemory _memory = new();
     private readonly List<(string Ingress, string Reason, string Message)> _events = [];
-    private GivenWorld _world = World.Of(Features(isIsolated: true), Proxies,
+    private GivenWorld _world = World.Of(Features(), Proxies,
         new ServiceAccount { Metadata = ProxyName },
         new IngressClassView { Metadata = new() { Name = "controlplane" }, Spec = new(BuiltInIngress.Controller) },
         ProxyPod(isReady: true), new Lease
@@ -40,15 +40,14 @@ public sealed class IngressControllerTests
         });
 
     [Theory]
-    [InlineData("*.shop.test", "login.shop.test", true, false)]
-    [InlineData("login.shop.test", "*.shop.test", true, false)]
-    [InlineData("shop.test", "shop.test", true, false)]
-    [InlineData("*.shop.test", "a.login.shop.test", true, true)]
-    [InlineData("*.shop.test", "login.shop.test", false, true)]
+    [InlineData("*.shop.test", "login.shop.test", false)]
+    [InlineData("login.shop.test", "*.shop.test", false)]
+    [InlineData("shop.test", "shop.test", false)]
+    [InlineData("*.shop.test", "a.login.shop.test", true)]
     public void A_newcomer_gets_no_host_that_overlaps_with_another_namespaces(
-        string first, string second, bool isIsolated, bool isServed)
+        string first, string second, bool isServed)
     {
-        Apply(Features(isIsolated), IngressOf("blue", "secret-name", age: 2, first));
+        Apply(IngressOf("blue", "secret-name", age: 2, first));
         Apply(IngressOf("red", "web", age: 1, second));
         Assert.Equal((true, isServed), (HasAddress("blue", "secret-name"), HasAddress("red", "web")));
         var conflicts = _events.FindAll(one => one.Reason == "HostConflict");
@@ -65,7 +64,7 @@ public sealed class IngressControllerTests
         Assert.False(HasAddress("blue", "web"));
         Assert.EndsWith("feature enable ingress-nginx", Assert.Single(_events, one => one.Ingress == "web").Message);
 
-        Apply(Features(isIsolated: true) with { Data = Map("ingress", "true").Add("ingress-nginx", "true") });
+        Apply(Features() with { Data = Map("ingress", "true").Add("ingress-nginx", "true") });
         Assert.True(HasAddress("blue", "web"));
         Apply(new IngressClassView { Metadata = new() { Name = "nginx" }, Spec = new("k8s.io/ingress-nginx") });
         Assert.False(HasAddress("blue", "web"));
@@ -241,7 +240,7 @@ public sealed class IngressControllerTests
     [InlineData("10.0.0.99 holder", "10.0.0.1")]
     public void The_floating_address_is_published_only_if_a_proxys_node_can_hold_it(string report, string expected)
     {
-        var features = Features(isIsolated: true);
+        var features = Features();
         var node = new ObjectMeta
         {
             Name = "n",
@@ -265,10 +264,10 @@ public sealed class IngressControllerTests
     private static ImmutableDictionary<string, string> Map(string key, string value) =>
         ImmutableDictionary<string, string>.Empty.Add(key, value);
 
-    private static ConfigMap Features(bool isIsolated) => new()
+    private static ConfigMap Features() => new()
     {
         Metadata = new() { Namespace = ClusterFeature.Key.Namespace, Name = ClusterFeature.Key.Name },
-        Data = Map("ingress", "true").Add(ClusterFeature.TenantIsolation.Name, isIsolated ? "true" : "false"),
+        Data = Map("ingress", "true"),
     };
 
     private static Namespace Assigning(string name, string domains) =>
@@ -295,7 +294,7 @@ public sealed class IngressControllerTests
     };
 
     private IngressClaims Claims() => IngressClaims.Of(
-        BuiltInIngress.Select(_world.All<IngressView>(), _world.All<IngressClassView>()), Features(isIsolated: true),
+        BuiltInIngress.Select(_world.All<IngressView>(), _world.All<IngressClassView>()),
         _world.All<Namespace>(), _world.All<Lease>());
 
     private bool HasAddress(string @namespace, string name) =>

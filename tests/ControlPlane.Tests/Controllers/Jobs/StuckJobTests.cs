@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
@@ -61,16 +59,10 @@ public sealed class StuckJobTests
     }
 
     [Theory]
-    [InlineData(3, true, true)]
-    [InlineData(2, true, false)]
-    [InlineData(3, false, false)]
-    public async Task A_whole_gang_fails_once_too_few_indexes_are_left(int minCount, bool isEnabled, bool fails)
+    [InlineData(3, true)]
+    [InlineData(2, false)]
+    public async Task A_whole_gang_fails_once_too_few_indexes_are_left(int minCount, bool fails)
     {
-        _api.Create(Namespace.Resource, Given.NamespaceDocument("kube-system"));
-        _api.Create(ConfigMap.Resource, Given.Parse($$"""
-            {'metadata':{'name':'{{ClusterFeature.Key.Name}}','namespace':'{{ClusterFeature.Key.Namespace}}'},
-              'data':{'whole-gangs':'{{(isEnabled ? "true" : "false")}}'} }
-            """));
         await StartGangAsync(minCount);
         End(_api.All<Pod>()[0], PodPhase.Failed);
         await ReconcileAsync();

@@ -17,13 +17,8 @@ internal sealed class StorageCluster : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private Task _running;
 
-    public StorageCluster(bool schedulesVolumes = true)
+    public StorageCluster()
     {
-        Create("ns/kube-system", "");
-        Api.Create(KeyOf("cm/").Resource, RuntimeNode.Parse($$"""
-            metadata: {name: controlplane-features, namespace: kube-system}
-            data: {volume-scheduling: '{{(schedulesVolumes ? "true" : "false")}}', device-plugins: 'true'}
-            """));
         _running = new ControllerRuntime(Api).RunAsync(_stop.Token);
     }
 

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -28,7 +27,6 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    [Trait("FeatureOn", "volume-scheduling")]
     public async Task Existing_volumes_wait_for_a_pod_and_are_chosen_on_a_node_that_has_one_for_each_claim()
     {
         _cluster.Create("sc/disks", Delayed + "kubernetes.io/no-provisioner");
@@ -54,11 +52,10 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
 
     [Theory]
     [InlineData("sc/")]
-    [InlineData("cm/")]
     [InlineData("pv/")]
     public async Task The_binder_sees_what_was_written_before_a_claim(string laggingKind)
     {
-        await using var cluster = new StorageCluster(schedulesVolumes: false);
+        await using var cluster = new StorageCluster();
         cluster.AddDisk("first");
         await cluster.UntilAsync("pvc/first", claim => claim.Text("status", "phase") == "Bound");
         var lagging = StorageCluster.KeyOf(laggingKind).Resource;
@@ -67,7 +64,6 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
         var requests = cluster.Api.BookmarkRequests.Reader;
         while (requests.TryRead(out _)) continue;
 
-        cluster.Api.Patch(ClusterFeature.Key, Given.Parse("{'data':{'volume-scheduling':'true'}}"));
         cluster.Create("sc/disks", Delayed + "kubernetes.io/no-provisioner");
         cluster.AddVolume("v", "storageClassName: disks, hostPath: {path: /v}");
         cluster.AddClaim("data", "storageClassName: disks");
@@ -80,17 +76,6 @@ public sealed class VolumeSchedulingTests : IAsyncDisposable
         await cluster.UntilEventAsync("waiting for the scheduler");
         Assert.Null(cluster.Find("pvc/data").At("spec", "volumeName"));
         Assert.DoesNotContain("not found", cluster.Events());
-    }
-
-    [Fact]
-    [Trait("FeatureOff", "volume-scheduling")]
-    public async Task An_upgraded_cluster_binds_an_existing_volume_at_once()
-    {
-        await using var upgraded = new StorageCluster(schedulesVolumes: false);
-        upgraded.Create("sc/disks", Delayed + "kubernetes.io/no-provisioner");
-        upgraded.AddVolume("v", "storageClassName: disks, hostPath: {path: /v}");
-        upgraded.AddClaim("data", "storageClassName: disks");
-        await upgraded.UntilAsync("pvc/data", claim => claim.Text("status", "phase") == "Bound");
     }
 
     [Fact(Explicit = true)]

@@ -9,14 +9,11 @@ public sealed class BalancedServiceTests : IDisposable
     public void Dispose() => _cluster.Dispose();
 
     [Theory]
-    [InlineData(true, 32, 0, "7 7 6")]
-    [InlineData(true, 32, 8, "7 7 6")]
-    [InlineData(true, 64, 0, "9 6 5")]
-    [InlineData(false, 32, 0, "20 0 0")]
-    [Trait("FeatureOff", "balance-services"), Trait("FeatureOn", "balance-services")]
-    public async Task Twenty_apps_use_all_nodes_by_their_size(bool isEnabled, int firstCpu, int gpus, string expected)
+    [InlineData(32, 0, "7 7 6")]
+    [InlineData(32, 8, "7 7 6")]
+    [InlineData(64, 0, "9 6 5")]
+    public async Task Twenty_apps_use_all_nodes_by_their_size(int firstCpu, int gpus, string expected)
     {
-        if (isEnabled) _cluster.Enable("balance-services");
         AddNodes(firstCpu, gpus);
         for (var number = 0; number < 20; number++) _cluster.Add(new($"app{number}", "ns") { IsOwned = true });
         Assert.Equal(expected, await PlaceAsync());
@@ -28,7 +25,6 @@ public sealed class BalancedServiceTests : IDisposable
     [InlineData("gang")]
     public async Task Other_work_is_packed(string kind)
     {
-        _cluster.Enable("balance-services");
         AddNodes(32, kind == "gpu" ? 8 : 0);
         if (kind == "gang") _cluster.AddGang(new("app", "ns"), 3);
         else _cluster.Add(kind == "job" ? BacklogCluster.JobOf("app", "ns", 0) : new("app", "ns", Gpus: 1), 3);
@@ -41,7 +37,6 @@ public sealed class BalancedServiceTests : IDisposable
     [InlineData(1, 29, "1 0 0")]
     public async Task A_cluster_that_is_getting_full_keeps_its_empty_node(int cpu, int memoryGi, string expected)
     {
-        _cluster.Enable("balance-services");
         AddNodes(32, 0);
         _cluster.AddNode("z-cordoned", cpu: 1000, memoryGi: 1000, spec: "{'unschedulable':true}");
         foreach (var node in (string[])["n0", "n1"]) _cluster.Add(new("load", "ns", cpu, memoryGi), node: node);

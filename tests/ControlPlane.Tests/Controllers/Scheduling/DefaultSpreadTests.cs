@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -23,7 +22,6 @@ public sealed class DefaultSpreadTests
     public DefaultSpreadTests()
     {
         Add(Given.Namespace("ns"));
-        SetFeature(true);
     }
 
     [Theory]
@@ -122,19 +120,6 @@ public sealed class DefaultSpreadTests
     }
 
     [Fact]
-    [Trait("FeatureOff", "spread-replicas"), Trait("FeatureOn", "spread-replicas")]
-    public void Enabling_the_feature_counts_the_replicas_that_already_run()
-    {
-        SetFeature(false);
-        AddNodes("a1", "a2");
-        AddReplicas(2);
-        Assert.Equal("a1 a1", Place());
-        SetFeature(true);
-        AddReplicas(2);
-        Assert.Equal("a2 a2", Place());
-    }
-
-    [Fact]
     public void Under_churn_a_replica_always_goes_to_a_node_with_the_fewest()
     {
         var random = new Random(1);
@@ -199,14 +184,6 @@ public sealed class DefaultSpreadTests
     private void AddNodes(params string[] names)
     {
         foreach (var name in names) Add(NodeOf(name));
-    }
-
-    private void SetFeature(bool isEnabled)
-    {
-        var key = ClusterFeature.Key;
-        var json = $$$"""{"metadata":{},"data":{"spread-replicas":"{{{(isEnabled ? "true" : "false")}}}"}}""";
-        _state.SetFeatures(new ResourceObject(
-            key.Resource, key.Namespace, key.Name, "features", 1, Encoding.UTF8.GetBytes(json)));
     }
 
     private void Add(ResourceObject item) => _state.Apply(Given.Added(item));

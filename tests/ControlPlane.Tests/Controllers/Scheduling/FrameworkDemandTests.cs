@@ -15,7 +15,6 @@ public sealed class FrameworkDemandTests : IAsyncDisposable
 
     public FrameworkDemandTests()
     {
-        _cluster.SetReclaim(true);
         _cluster.AddNode("n", 6);
         _cluster.AddQueue("team", "'weight':2");
         for (var index = 0; index < 10; index++)
@@ -47,18 +46,6 @@ public sealed class FrameworkDemandTests : IAsyncDisposable
         await _cluster.UntilAsync(() => _cluster.Api.All<Offer>().Sum(offer => offer.Count) == 4, "four tasks offered");
         await StatusAsync("66.7% 6");
         Assert.Equal(2, _cluster.Api.All<Pod>().Count(pod => pod is { IsBound: true, IsAlive: true }));
-    }
-
-    [Fact]
-    public async Task Without_the_feature_demand_does_not_count()
-    {
-        _cluster.SetReclaim(false);
-        _cluster.AddFramework("f", Greedy, "team");
-        _cluster.Start();
-        await StatusAsync("0% ");
-        Assert.All(_cluster.Api.All<Pod>(), pod => Assert.True(pod.IsAlive));
-        _cluster.SetReclaim(true);
-        await _cluster.VictimsAsync(4);
     }
 
     [Fact]

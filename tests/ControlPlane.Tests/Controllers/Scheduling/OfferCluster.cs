@@ -1,5 +1,4 @@
 using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -31,10 +30,8 @@ internal sealed class OfferCluster : IAsyncDisposable
     public void Start(params Func<ControllerContext, IController>[] others)
     {
         var log = new LineLogger(_ => { }, error => _failure ??= error);
-        SchedulingLoop NewScheduler(ControllerContext context) =>
-            new(context) { VersionFloor = () => Api.VersionFloor };
         var runtime = new ControllerManager(
-            Api, context => [NewScheduler(context), .. others.Select(make => make(context))], _clock, log);
+            Api, context => [new SchedulingLoop(context), .. others.Select(make => make(context))], _clock, log);
         _running = runtime.RunAsync((_stop = new()).Token);
     }
 
@@ -67,20 +64,6 @@ internal sealed class OfferCluster : IAsyncDisposable
     }
 
     public void Advance(TimeSpan span) => _clock.Advance(span);
-
-    public void SetReclaim(bool isEnabled) => SetFeature("reclaim", isEnabled);
-
-    public void SetFeature(string name, bool isEnabled)
-    {
-        var key = ClusterFeature.Key;
-        if (Api.Find(key) is null)
-        {
-            Api.Create(Namespace.Resource, Given.NamespaceDocument(key.Namespace!));
-            Api.Create(key.Resource, Given.Parse($"{{'metadata':{{'name':'{key.Name}','namespace':'kube-system'}}}}"));
-        }
-
-        Api.Patch(key, Given.Parse($"{{'data':{{'{name}':'{(isEnabled ? "true" : "false")}'}}}}"));
-    }
 
     /// <summary>Reports revocable CPUs, as the node's agent would.</summary>
     public void Report(string node, int cpu, int ageSeconds = 0)

@@ -21,7 +21,6 @@ public sealed class QueueStatusTests : IAsyncDisposable
     [Fact]
     public async Task A_new_leader_continues_from_the_stored_usage()
     {
-        _cluster.SetFeature("version-level-6", true);
         _cluster.AddPod("first", 1, "a");
         _cluster.IsClockRunning = true;
         _cluster.Start();
@@ -35,25 +34,6 @@ public sealed class QueueStatusTests : IAsyncDisposable
         _cluster.Start();
         await _cluster.BoundAsync("other");
         await _cluster.UntilAsync(() => StatusOf("a", "pastUsage", "average", "cpu") != "", "a's past usage");
-    }
-
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Below_floor_6_the_usage_orders_turns_and_is_not_stored(bool isLevelEnabled)
-    {
-        _cluster.SetFeature("version-level-6", isLevelEnabled);
-        _cluster.Api.VersionFloor = 5;
-        _cluster.AddPod("first", 1, "a");
-        _cluster.IsClockRunning = true;
-        _cluster.Start();
-        await _cluster.UntilAsync(() => StatusOf("a", "used", "pods") == "1", "a's status");
-        _cluster.AddPod("second", 1, "a");
-        _cluster.AddPod("other", 1, "b");
-        await _cluster.UntilAsync(() => StatusOf("b", "waiting", "pods") == "1", "b's status");
-        _cluster.Remove(await _cluster.BoundAsync("first"));
-        await _cluster.BoundAsync("other");
-        Assert.Equal("", StatusOf("a", "pastUsage", "time"));
     }
 
     [Fact]

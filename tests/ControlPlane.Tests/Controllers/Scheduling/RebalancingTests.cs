@@ -31,7 +31,6 @@ public sealed class RebalancingTests : IDisposable
     public void Dispose() => _cluster.Dispose();
 
     [Fact]
-    [Trait("FeatureOn", "rebalance-replicas")]
     public async Task Replicas_move_one_at_a_time_to_settled_nodes_and_none_is_ever_missing()
     {
         await StartAsync(replicas: 6);
@@ -74,15 +73,13 @@ public sealed class RebalancingTests : IDisposable
     }
 
     [Theory]
-    [InlineData("'metadata':{'annotations':{'controlplane.dev/rebalance':'false'}}", "", true)]
-    [InlineData("'spec':{'paused':true}", "", true)]
-    [InlineData("", "'nodeName':'n0',", true)]
-    [InlineData("", "'nodeSelector':{'host':'n0'},", true)]
-    [InlineData("", "", false)]
-    [Trait("FeatureOff", "rebalance-replicas")]
-    public async Task What_is_meant_to_stay_stays(string deployment, string pod, bool isEnabled)
+    [InlineData("'metadata':{'annotations':{'controlplane.dev/rebalance':'false'}}", "")]
+    [InlineData("'spec':{'paused':true}", "")]
+    [InlineData("", "'nodeName':'n0',")]
+    [InlineData("", "'nodeSelector':{'host':'n0'},")]
+    public async Task What_is_meant_to_stay_stays(string deployment, string pod)
     {
-        await StartAsync(pod: pod, isEnabled: isEnabled);
+        await StartAsync(pod: pod);
         Patch(Web, deployment);
         await RunAsync(seconds: 180);
         Assert.Equal(("n0 n0", 2), (Spread, _seen.Count));
@@ -167,7 +164,7 @@ public sealed class RebalancingTests : IDisposable
         await StartAsync();
         await FailAsync("n1", count: 2);
         _cluster.AddNode("n2");
-        _cluster.Add(new("batch", "team", Cpu: 2), node: "n1");
+        _cluster.Add(new("batch", "team", Cpu: 2), node: "n2");
         await RunAsync(seconds: 150);
         await UntilReportedAsync("would go to n1, which keeps failing");
         Assert.Equal("n0 n0", Spread);
@@ -189,10 +186,8 @@ public sealed class RebalancingTests : IDisposable
     private async Task UntilReportedAsync(string message) => await _cluster.Api.Until(
         () => _cluster.Api.All<Event>().FirstOrDefault(one => one.Message?.Contains(message) == true), message);
 
-    private async Task StartAsync(int replicas = 2, string pod = "", bool isEnabled = true)
+    private async Task StartAsync(int replicas = 2, string pod = "")
     {
-        _cluster.Enable("spread-replicas");
-        if (isEnabled) _cluster.Enable("rebalance-replicas");
         _cluster.AddQueue("team");
         _cluster.AddNode("n0");
         _cluster.Api.Create(Deployment.Resource, Given.Parse("{'metadata':{'name':'web','namespace':'team'},'spec':{"

@@ -18,7 +18,6 @@ public sealed class RevocableSchedulingTests : IAsyncDisposable
 
     public RevocableSchedulingTests()
     {
-        _cluster.SetReclaim(true);
         _cluster.AddNode("n", 8);
         _cluster.AddPod("web", 7, more: "'nodeName':'n'");
         _cluster.Report("n", 6);
@@ -109,7 +108,6 @@ public sealed class RevocableSchedulingTests : IAsyncDisposable
 
     [Theory]
     [InlineData("none")]
-    [InlineData("feature")]
     [InlineData("tier")]
     [InlineData("parent queue")]
     [InlineData("borrower")]
@@ -119,7 +117,6 @@ public sealed class RevocableSchedulingTests : IAsyncDisposable
     [InlineData("malformed report")]
     public async Task Each_obstacle_keeps_a_pod_from_borrowing(string obstacle)
     {
-        _cluster.SetReclaim(obstacle != "feature");
         _cluster.AddQueue("top", obstacle == "parent queue" ? "'revocable':false" : "");
         _cluster.AddQueue("a", "'parent':'top'" + (obstacle == "tier" ? "" : "," + Preemptible));
         _cluster.AddPod("p", 6, "a");
@@ -199,8 +196,8 @@ public sealed class RevocableSchedulingTests : IAsyncDisposable
         Assert.Equal("revocable", Assert.Single(Borrowers).Metadata.Name);
         Assert.Equal(2, (await _cluster.OfferAsync("f")).Count);
 
-        // Offers are checked periodically, and one check can precede the switch.
-        _cluster.SetReclaim(false);
+        // Offers are checked periodically, and one check can precede the report's removal.
+        PatchNode($"'metadata':{{'annotations':{{'{RevocableCapacity.Annotation}':null}}}}");
         _cluster.IsClockRunning = true;
         await _cluster.UntilAsync(() => _cluster.Api.All<Offer>().Count == 0, "the offer is rescinded");
         Assert.True(_cluster.Elapsed < TimeSpan.FromSeconds(60), "the offer only expired");

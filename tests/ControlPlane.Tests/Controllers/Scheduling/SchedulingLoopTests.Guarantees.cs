@@ -1,5 +1,3 @@
-using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
 using ControlPlane.Api.Kinds.Pods;
 
@@ -17,18 +15,16 @@ public sealed partial class SchedulingLoopTests
         string kept, string one, string other)
     {
         // Among equals, the youngest goes first.
-        Borrow(isIsolated: true, "guarantee", cpu: 4, "a", "b", "c");
+        Borrow("guarantee", cpu: 4, "a", "b", "c");
         Protect(kept);
         StartWithGoldPods(2);
         Assert.Equal([$"{one} 30", $"{other} 30"], await UntilStoppedAsync(count: 2));
     }
 
-    [Theory]
-    [InlineData(false, "guarantee")]
-    [InlineData(true, "limit")]
-    public async Task Without_isolation_or_a_guarantee_a_budget_protects_a_borrower(bool isIsolated, string setting)
+    [Fact]
+    public async Task Without_a_guarantee_a_budget_protects_a_borrower()
     {
-        Borrow(isIsolated, setting, cpu: 2, "a", "b");
+        Borrow("limit", cpu: 2, "a", "b");
         Protect("a b");
         StartWithGoldPods(1);
         await AdvanceUntil(() => MessageOf(_api.Find<Pod>("gold", "g0")!) is not null);
@@ -36,17 +32,9 @@ public sealed partial class SchedulingLoopTests
     }
 
     [Fact]
-    public async Task Without_isolation_a_victim_gets_its_whole_grace_period()
-    {
-        Borrow(isIsolated: false, "guarantee", cpu: 2, "a", "b");
-        StartWithGoldPods(1);
-        Assert.Equal(["b 9000"], await UntilStoppedAsync(count: 1));
-    }
-
-    [Fact]
     public async Task A_borrower_that_is_already_terminating_does_not_outlast_the_cap()
     {
-        Borrow(isIsolated: true, "guarantee", cpu: 2, "a", "b");
+        Borrow("guarantee", cpu: 2, "a", "b");
         _api.Delete(new(Pod.Resource, "ns", "a"), new());
         StartWithGoldPods(1);
         await AdvanceUntil(() => Stopped() is ["a 30"]);
@@ -55,7 +43,7 @@ public sealed partial class SchedulingLoopTests
     [Fact]
     public async Task A_nominated_borrower_does_not_hold_capacity_through_the_grace_period_of_its_victim()
     {
-        Borrow(isIsolated: true, "guarantee", cpu: 2, "a");
+        Borrow("guarantee", cpu: 2, "a");
         AddPriority("high", 1);
         AddPod("high", Given.Requesting("2", "'priorityClassName':'high'"));
         Start();
@@ -67,7 +55,7 @@ public sealed partial class SchedulingLoopTests
     [Fact]
     public async Task A_backlog_for_another_resource_does_not_cover_borrowed_capacity()
     {
-        Borrow(isIsolated: true, "guarantee", cpu: 2, "a", "b");
+        Borrow("guarantee", cpu: 2, "a", "b");
         var spec = Given.Requesting("8Gi").Replace("cpu", "memory");
         for (var number = 0; number < 8; number++) AddPod($"m{number}", spec);
         StartWithGoldPods(1);
@@ -77,7 +65,7 @@ public sealed partial class SchedulingLoopTests
     [Fact]
     public async Task A_pod_beyond_the_guarantee_does_not_keep_those_behind_it_from_capping_a_grace_period()
     {
-        Borrow(isIsolated: true, "guarantee", cpu: 2, "a");
+        Borrow("guarantee", cpu: 2, "a");
         _api.Delete(new(Pod.Resource, "ns", "a"), new());
         _api.Create(Pod.Resource, Of("gold", Given.PodDocument("big", Given.Requesting("3"))));
         StartWithGoldPods(1);
@@ -85,11 +73,8 @@ public sealed partial class SchedulingLoopTests
     }
 
     // Fills one node for each pod.
-    private void Borrow(bool isIsolated, string setting, int cpu, params string[] pods)
+    private void Borrow(string setting, int cpu, params string[] pods)
     {
-        _api.Create(Namespace.Resource, Given.NamespaceDocument("kube-system"));
-        _api.Create(ConfigMap.Resource, Given.Parse("{'metadata':{'name':'controlplane-features',"
-            + $"'namespace':'kube-system'}},'data':{{'tenant-isolation':'{(isIsolated ? "true" : "false")}'}}}}"));
         AddQueue("gold", $"{{'tier':'production','{setting}':{{'cpu':'{cpu}'}}}}", "gold");
         foreach (var pod in pods)
         {

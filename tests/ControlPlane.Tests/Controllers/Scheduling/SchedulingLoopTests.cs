@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -174,10 +173,10 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         Start();
         const string Development =
             """{"used":{"cpu":"1","pods":"1"},"waiting":{"cpu":"2","pods":"2"},"share":"25%","entitlement":"25%","""
-            + "\"heldBack\":{\"cpu\":\"2\",\"pods\":\"2\"}}";
-        await AdvanceUntil(() => StatusOf("development") == Development);
-        const string Production = """{"used":{"cpu":"3","pods":"3"},"waiting":{},"share":"75%","entitlement":"75%"}""";
-        await AdvanceUntil(() => StatusOf("production") == Production);
+            + "\"heldBack\":{\"cpu\":\"2\",\"pods\":\"2\"},";
+        await AdvanceUntil(() => StatusOf("development").StartsWith(Development, StringComparison.Ordinal));
+        const string Production = """{"used":{"cpu":"3","pods":"3"},"waiting":{},"share":"75%","entitlement":"75%",""";
+        await AdvanceUntil(() => StatusOf("production").StartsWith(Production, StringComparison.Ordinal));
         await AdvanceUntil(() => MessageOf(_api.Find<Pod>("try", "build-2")!)
             == "queue \"development\" has reached its limit of cpu: 1500m. It uses 1, and the pod requests 1.");
         await AdvanceUntil(() => MessageOf(_api.Find<Pod>("lost", "a")!)
@@ -188,15 +187,9 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
             _api.Find(new(Queue.Resource, null, queue))!.ToDocument()["status"]?.ToJsonString() ?? "";
     }
 
-    [Theory]
-    [Trait("FeatureOff", "queue-parents"), Trait("FeatureOn", "queue-parents")]
-    [InlineData("true")]
-    [InlineData("false")]
-    public async Task With_the_feature_the_pods_below_a_missing_queue_wait_for_it(string isEnabled)
+    [Fact]
+    public async Task The_pods_below_a_missing_queue_wait_for_it()
     {
-        _api.Create(Namespace.Resource, Given.NamespaceDocument("kube-system"));
-        _api.Create(ConfigMap.Resource, Given.Parse("{'metadata':{'name':'controlplane-features','namespace':"
-            + $"'kube-system'}},'data':{{'version-level-8':'true','queue-parents':'{isEnabled}'}}}}"));
         AddNode("n");
         AddQueue("research", "{}", "first");
         AddQueue("nlp", "{'parent':'research'}", "second");
@@ -204,12 +197,9 @@ public sealed partial class SchedulingLoopTests : IAsyncDisposable
         _api.Delete(new(Queue.Resource, null, "research"));
         _api.Create(Pod.Resource, Of("third", Given.PodDocument("a", Given.Requesting("1"))));
         Start();
-        if (isEnabled == "true")
-        {
-            await AdvanceUntil(() => ReasonOfSpeech() == "ParentMissing"
-                && MessageOf(_api.Find<Pod>("third", "a")!)?.Contains("below queue \"research\"") == true);
-            AddQueue("research", "{}", "fourth");
-        }
+        await AdvanceUntil(() => ReasonOfSpeech() == "ParentMissing"
+            && MessageOf(_api.Find<Pod>("third", "a")!)?.Contains("below queue \"research\"") == true);
+        AddQueue("research", "{}", "fourth");
 
         await AdvanceUntil(() => _api.Find<Pod>("third", "a")!.IsBound && ReasonOfSpeech() == "Scheduling");
 

@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
@@ -58,7 +57,7 @@ public sealed class SharedSchedulerTests
     }
 
     [Fact]
-    public void With_tenant_isolation_an_outsiders_anti_affinity_does_not_block_a_guarantee()
+    public void An_outsiders_anti_affinity_does_not_block_a_guarantee()
     {
         Add(Given.Queue("gold", "{'guarantee':{'cpu':'2'}}"));
         Add(Given.Queue("child", "{'parent':'gold'}"));
@@ -68,9 +67,6 @@ public sealed class SharedSchedulerTests
         Add(Given.Pod("outsider", Given.Requesting("0", $"'nodeName':'n',{Repelling("zone")}")));
         Add(Given.Pod("guaranteed", Given.Requesting("1"), @namespace: "gold"));
         Add(Given.Pod("other", Given.Requesting("1"), @namespace: "plain"));
-        Assert.Empty(Place());
-
-        Isolate();
         Assert.Equal(["guaranteed"], Place());
 
         Add(Given.Pod("insider", Given.Requesting("0", $"'nodeName':'n',{Repelling("zone")}"), @namespace: "ally"));
@@ -79,9 +75,6 @@ public sealed class SharedSchedulerTests
         Add(Given.Namespace("ally"));
         Assert.Equal(["later"], Place());
     }
-
-    private void Isolate() => Add(ConfigMap.Resource, Given.Parse(
-        "{'metadata':{'name':'controlplane-features','namespace':'kube-system'},'data':{'tenant-isolation':'true'}}"));
 
     private static string Requesting(IEnumerable<string> resources, string more = "'priority':0") =>
         "{'containers':[{'name':'c','resources':{'requests':{"

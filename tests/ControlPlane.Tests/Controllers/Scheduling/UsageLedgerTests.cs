@@ -22,14 +22,14 @@ public sealed class UsageLedgerTests : IDisposable
     [Fact]
     public async Task Hours_are_split_at_midnight_and_count_children_but_no_reservation()
     {
-        _cluster.Enable("version-level-6");
         _cluster.Time.Advance(TimeSpan.FromHours(23));
         _cluster.Add(new("own", "parent"));
         _cluster.Add(new("other", "ns"));
         await _cluster.StepAsync();
         _cluster.AddGang(new("waiting", "a", Cpu: 4), 2);
-        await RunAsync(minutes: 180, step: 45);
+        await _cluster.StepAsync();
         Assert.NotEmpty(_cluster.State.Reserving);
+        await RunAsync(minutes: 180, step: 45);
         Assert.Equal(new("a", 2, 4, 0.5), HoursOf("a", "yesterday"));
         Assert.Equal(new("parent", 6, 8, 1), HoursOf("parent", "today"));
         Assert.Equal(new("default", 3, 0, 0), HoursOf("default", "2026-01"));
@@ -38,7 +38,6 @@ public sealed class UsageLedgerTests : IDisposable
     [Fact]
     public async Task Elections_and_failed_writes_lose_nothing_and_count_nothing_twice()
     {
-        _cluster.Enable("version-level-6");
         await RunAsync(minutes: 14);
         _cluster.ChangeLeader();
         await RunAsync(minutes: 16);
@@ -60,8 +59,6 @@ public sealed class UsageLedgerTests : IDisposable
     [Fact]
     public async Task Quarter_hours_have_own_pods_and_preemptions_survive_an_election_and_omit_an_outage()
     {
-        _cluster.Enable("version-level-6");
-        _cluster.Enable("version-level-7");
         _cluster.Add(new("own", "parent"));
         await RunAsync(minutes: 9);
         _cluster.ChangeLeader();
@@ -79,45 +76,27 @@ public sealed class UsageLedgerTests : IDisposable
     }
 
     [Fact]
-    public async Task Quarter_hours_need_level_7_and_add_a_bounded_size()
+    public async Task Quarter_hours_add_a_bounded_size()
     {
-        _cluster.Enable("version-level-6");
-        await RunAsync(minutes: 15);
-        Assert.Null(IntervalsOf("a"));
-        _cluster.Enable("version-level-7");
-        _cluster.ChangeLeader();
         await RunAsync(minutes: 5005, step: 1001);
         Assert.Equal(QueueUsage.IntervalsMax, IntervalsOf("a")!.Count);
         Assert.InRange(_cluster.Api.All(QueueUsage.Resource).Max(one => one.Json.Length), 1, 30_000);
     }
 
     [Fact]
-    public async Task Only_a_day_that_begins_at_level_8_has_the_part_of_the_queue_itself()
+    public async Task A_day_has_the_part_of_the_queue_itself()
     {
-        _cluster.Enable("version-level-7");
         _cluster.Add(new("own", "parent"));
-        await RunAsync(minutes: 180, step: 60);
-        _cluster.Enable("version-level-8");
-        _cluster.ChangeLeader();
-        await RunAsync(minutes: 48 * 60, step: 60);
+        await RunAsync(minutes: 51 * 60, step: 60);
 
         var days = _cluster.Api.Find<QueueUsage>(null, "parent")!.Days;
-        Assert.Null(days[0].Own);
         Assert.Equal(3000 * 86_400, days[1].CpuMilliSeconds);
         Assert.Equal(new QueueOwnUsage { CpuMilliSeconds = 1000 * 86_400 }, days[1].Own);
     }
 
     [Fact]
-    public async Task Nothing_is_stored_below_level_6()
-    {
-        await RunAsync(minutes: 15);
-        Assert.Empty(_cluster.Api.All<QueueUsage>());
-    }
-
-    [Fact]
     public async Task The_last_400_days_are_kept()
     {
-        _cluster.Enable("version-level-6");
         await RunAsync(minutes: 402 * 1440, step: 201 * 1440);
         Assert.Equal(0, HoursOf("a", "2026-01-02").Cpu);
         Assert.Equal(400 * 48, HoursOf("a", "2026-01..today").Cpu);

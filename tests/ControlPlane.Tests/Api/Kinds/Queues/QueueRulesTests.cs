@@ -29,9 +29,9 @@ public sealed class QueueRulesTests
     }
 
     [Fact]
-    public void A_parent_must_exist_and_must_not_form_a_cycle()
+    public void A_parent_may_be_missing_but_must_not_form_a_cycle()
     {
-        Assert.Equal("there is no such queue; create it first", Rejection("a", "b"));
+        Assert.Equal("", Rejection("a", "b"));
         Store("a", "");
         Store("b", "a");
         Store("c", "b");

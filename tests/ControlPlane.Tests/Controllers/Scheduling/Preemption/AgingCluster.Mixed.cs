@@ -11,21 +11,12 @@ internal sealed partial class AgingCluster
 {
     private readonly bool _isMixed;
     private readonly HashSet<string> _wholeGangs = [];
-    private bool _keepsGangsWhole;
 
     /// <summary>Whether each rest is compared with <c>plan</c> and the other views.</summary>
     public bool ChecksPlan { get; init; }
 
     private static bool IsCompanion(Pod victim) =>
         victim.Status.Conditions.Find(GangStop.Condition)?.Reason == GangStop.MemberLost;
-
-    private void EnableMixedFeatures(int seed)
-    {
-        _keepsGangsWhole = seed % 4 != 1;
-        if (_keepsGangsWhole) _cluster.Enable("whole-gangs");
-        _cluster.Enable("victim-choice");
-        for (var level = 6; level <= 8; level++) _cluster.Enable($"version-level-{level}");
-    }
 
     private App Varied(App app)
     {
@@ -117,11 +108,11 @@ internal sealed partial class AgingCluster
         .Where(pod => pod is { IsVacated: true, IsVictim: false })
         .Select(pod => ModelOf(pod.Pod.As<Pod>(), pod.NodeName));
 
-    private bool RestartsAsWhole(App app) => _keepsGangsWhole && _wholeGangs.Contains(app.Name);
+    private bool RestartsAsWhole(App app) => _wholeGangs.Contains(app.Name);
 
     private void CheckWholeGangs()
     {
-        foreach (var name in _wholeGangs.Where(_ => _keepsGangsWhole))
+        foreach (var name in _wholeGangs)
         {
             var count = _cluster.Running(name).Count;
             Check(count == 0 || count == _gangSizes[name], $"gang {name} runs {count} of {_gangSizes[name]} pods");

@@ -30,8 +30,7 @@ internal sealed partial class AgingCluster : IDisposable
 
     private readonly Random _random;
     private readonly Ghosts _ghosts;
-    private readonly bool _isIsolated;
-    private readonly SteppedCluster _cluster;
+    private readonly SteppedCluster _cluster = new();
     private readonly SharingOracle _oracle;
     private readonly List<ModelNode> _nodes = [];
     private readonly List<ModelQueue> _queues = [];
@@ -56,12 +55,10 @@ internal sealed partial class AgingCluster : IDisposable
         _isMixed = isMixed;
         _ghosts = ghosts;
         _random = new(seed);
-        _isIsolated = _random.Next(2) == 0;
-        _cluster = new(_isIsolated);
-        if (seed % 3 != 0) _cluster.Enable("lasting-reservations");
-        _oracle = new(_nodes) { PromotesBorrowers = seed % 3 == 1 };
-        if (_oracle.PromotesBorrowers) _cluster.Enable("borrower-promotion");
-        if (isMixed) EnableMixedFeatures(seed);
+
+        // Discarded, so that the seeds of known faults keep their clusters.
+        _random.Next(2);
+        _oracle = new(_nodes);
         for (var count = _random.Next(2, 5); count > 0; count--) AddNode();
         for (var count = _random.Next(2, 6); count > 0; count--) AddQueue();
         if (ghosts != Ghosts.None) _queues.ForEach(AddGhosts);
@@ -328,7 +325,7 @@ internal sealed partial class AgingCluster : IDisposable
         var bound = before.Where(other => !unbound.Contains(other.Name));
         var isGuaranteed = !isOwn && _oracle.IsGuaranteed(pod, victim.Queue, [.. bound, pod]);
         Check(!victim.IsCritical, $"{what}, which is critical");
-        Check(!_protected.Contains(victim.App.Name) || (isGuaranteed && _isIsolated), $"{what} against its budget");
+        Check(!_protected.Contains(victim.App.Name) || isGuaranteed, $"{what} against its budget");
         if (pod.IsCritical) return;
         Check(!isOwn || pod.Priority > victim.Priority, $"{what}, which has no lower priority");
         Check(isOwn || !_oracle.IsGuaranteed(victim, pod.Queue, left), $"{what} within its guarantee");

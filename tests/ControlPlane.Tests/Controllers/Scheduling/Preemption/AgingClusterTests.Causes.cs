@@ -14,13 +14,10 @@ public sealed partial class AgingClusterTests
         "'affinity':{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':"
         + "[{'topologyKey':'host','labelSelector':{'matchLabels':{'app':'ranks'}}}]}}";
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_gang_of_more_pods_than_nodes_can_never_start_until_a_node_is_added(bool hasLevel8)
+    [Fact]
+    public async Task A_gang_of_more_pods_than_nodes_can_never_start_until_a_node_is_added()
     {
         using var cluster = WithLimits(new SteppedCluster(), "", nodeCount: 3);
-        if (hasLevel8) cluster.Enable("version-level-8");
         var rank = new App("ranks", "q0", Gpus: 1) { More = $"'restartPolicy':'Never',{OnePerHost}", IsGang = true };
         cluster.Api.Create(PodGroup.Resource, Given.Parse(
             "{'metadata':{'name':'ranks','namespace':'q0'},'spec':{'schedulingPolicy':{'gang':{'minCount':4}}}}"));
@@ -32,7 +29,7 @@ public sealed partial class AgingClusterTests
         Assert.All(cluster.Pending("ranks"), pod =>
         {
             Assert.Contains("not enough capacity. It can never start on the current", SteppedCluster.MessageOf(pod));
-            Assert.Equal(hasLevel8 ? WaitCause.GangTooLarge : null, WaitCauses.Of(pod));
+            Assert.Equal(WaitCause.GangTooLarge, WaitCauses.Of(pod));
             Assert.False(PodWait.Of(pod).IsQueued);
         });
 
@@ -45,7 +42,6 @@ public sealed partial class AgingClusterTests
     public async Task The_line_starts_with_the_holder_and_leaves_out_what_can_never_start()
     {
         using var cluster = WithLimits(new SteppedCluster(), "'limit':{'cpu':'20'}", nodeCount: 2);
-        cluster.Enable("version-level-8");
         cluster.Add(BacklogCluster.JobOf("busy", "q0", NodeGpus), node: "n0");
         cluster.Add(BacklogCluster.JobOf("huge", "q0", gpus: 1) with { Cpu = 21, IsOwned = true });
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
@@ -65,7 +61,6 @@ public sealed partial class AgingClusterTests
     public async Task A_gang_that_only_running_pods_exclude_is_queued()
     {
         using var cluster = WithLimits(new SteppedCluster(), "", nodeCount: 2);
-        cluster.Enable("version-level-8");
         cluster.Add(BacklogCluster.JobOf("ranks", "q0", gpus: 1), node: "n0");
         cluster.AddGang(new("next", "q0", Gpus: NodeGpus) { More = $"'restartPolicy':'Never',{OnePerHost}" }, 2);
         await cluster.StepAsync();
@@ -80,7 +75,6 @@ public sealed partial class AgingClusterTests
     public async Task Only_what_exceeds_a_limit_by_itself_can_never_start(int size, int gpus, string cause)
     {
         using var cluster = WithLimits(new SteppedCluster(), "'limit':{'nvidia.com/gpu':'2'}", nodeCount: 1);
-        cluster.Enable("version-level-8");
         cluster.Add(BacklogCluster.JobOf("first", "q0", gpus: 1), node: "n0");
         cluster.AddGang(BacklogCluster.JobOf("next", "q0", gpus), size);
         await cluster.StepAsync();

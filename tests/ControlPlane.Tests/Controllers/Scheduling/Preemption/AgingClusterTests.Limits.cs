@@ -159,9 +159,6 @@ public sealed partial class AgingClusterTests
 
     private static SteppedCluster WithLimits(SteppedCluster cluster, string queueSpec, int nodeCount)
     {
-        cluster.Enable("lasting-reservations");
-        cluster.Enable("version-level-6");
-        cluster.Enable("version-level-7");
         cluster.Api.Create(Queue.Resource, Given.Parse($"{{'metadata':{{'name':'default'}},'spec':{{{queueSpec}}}}}"));
         for (var queue = 0; queue < 3; queue++) cluster.AddQueue($"q{queue}", queueSpec);
         for (var node = 0; node < nodeCount; node++) cluster.AddNode($"n{node}", cpu: 32, gpus: NodeGpus);

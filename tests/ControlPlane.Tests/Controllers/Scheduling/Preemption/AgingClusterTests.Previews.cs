@@ -47,7 +47,6 @@ public sealed partial class AgingClusterTests
     public async Task A_drain_preview_restarts_a_whole_gang(int nodeCount, bool fits)
     {
         using var cluster = WithLimits(new SteppedCluster(), "", nodeCount);
-        cluster.Enable("whole-gangs");
         cluster.AddGang(Rank with { IsOwned = true }, 2, isWhole: true);
         await cluster.SettleAsync();
 

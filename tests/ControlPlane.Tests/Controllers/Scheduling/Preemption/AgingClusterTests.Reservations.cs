@@ -10,7 +10,6 @@ public sealed partial class AgingClusterTests
     [Theory]
     [InlineData(0, 4)]
     [InlineData(4, 20, Explicit = true, Traits = ["Speed", "Slow"])]
-    [Trait("FeatureOn", "lasting-reservations")]
     public Task Large_work_that_fits_beside_the_endless_pods_starts_within_a_bound(int first, int count) =>
         ForSeedsAsync(first, count, async (backlogs, number) =>
         {
@@ -20,7 +19,6 @@ public sealed partial class AgingClusterTests
             var gangSize = random.Next(1, 3);
             var isOwnQueue = number % 2 == 0;
             var isPreemptible = number % 4 >= 2;
-            cluster.Enable("lasting-reservations");
             foreach (var name in (string[])["q0", "q1"])
             {
                 cluster.AddQueue(name, isPreemptible ? "'tier':'preemptible'" : "");
@@ -58,8 +56,6 @@ public sealed partial class AgingClusterTests
         {
             var random = backlogs.Random;
             var cluster = backlogs.Cluster;
-            cluster.Enable("lasting-reservations");
-            cluster.Enable("version-level-6");
             backlogs.StepsPerElection = 200;
             cluster.AddNode("n", cpu: 128, gpus: NodeGpus);
             var weights = random.GetItems<int>([1, 1, 2, 3], 2);
@@ -85,7 +81,6 @@ public sealed partial class AgingClusterTests
     {
         using var backlogs = new BacklogCluster((int)PropertyTest.Seed);
         var cluster = backlogs.Cluster;
-        cluster.Enable("lasting-reservations");
         cluster.AddNode("n", cpu: 32, gpus: NodeGpus);
         cluster.AddQueue("q0", isUnderLimit ? "'limit':{'nvidia.com/gpu':'6'}" : "");
         cluster.AddQueue("q1");
@@ -109,7 +104,6 @@ public sealed partial class AgingClusterTests
     {
         using var backlogs = new BacklogCluster((int)PropertyTest.Seed);
         var cluster = backlogs.Cluster;
-        cluster.Enable("lasting-reservations");
         foreach (var name in (string[])["q0", "q1"])
         {
             cluster.AddQueue(name);
@@ -134,7 +128,6 @@ public sealed partial class AgingClusterTests
     public async Task A_pod_that_never_finishes_terminating_stalls_a_reservation_only_once()
     {
         using var cluster = new SteppedCluster();
-        cluster.Enable("lasting-reservations");
         cluster.AddNode("n", cpu: 32, gpus: NodeGpus);
         cluster.AddQueue("q0");
         cluster.Add(BacklogCluster.JobOf("stuck", "q0", gpus: 1), node: "n");
@@ -159,7 +152,6 @@ public sealed partial class AgingClusterTests
     public async Task A_gang_does_not_keep_reserving_gpus_that_fit_only_its_sum(int endlessCount, int size, int milli)
     {
         using var cluster = new SteppedCluster();
-        cluster.Enable("lasting-reservations");
         cluster.AddNode("n", cpu: 32, gpus: 3);
         cluster.AddQueue("q0");
         cluster.Add(BacklogCluster.JobOf("endless", "q0", gpus: 0) with { GpuMilli = 600 }, endlessCount, "n");
@@ -176,7 +168,6 @@ public sealed partial class AgingClusterTests
     public async Task A_team_that_replaces_its_endless_pod_keeps_another_from_reserving_for_five_minutes_at_most()
     {
         using var cluster = new SteppedCluster();
-        cluster.Enable("lasting-reservations");
         foreach (var name in (string[])["q0", "q1"])
         {
             cluster.AddQueue(name);
@@ -219,7 +210,6 @@ public sealed partial class AgingClusterTests
     {
         using var backlogs = new BacklogCluster((int)PropertyTest.Seed);
         var cluster = backlogs.Cluster;
-        cluster.Enable("lasting-reservations");
         cluster.AddNode("n", cpu: 32, gpus: 2 * NodeGpus);
         cluster.AddQueue("q0", $"'limit':{{'nvidia.com/gpu':'{NodeGpus}'}}");
         AddBacklogs(backlogs, "q0");

@@ -14,10 +14,6 @@ public sealed partial class AgingClusterTests
             backlogs.StepsPerElection = stepsPerElection;
             var cluster = backlogs.Cluster;
             var duration = TimeSpan.FromMinutes(2);
-            cluster.Enable("lasting-reservations");
-
-            // These levels store the turns and the reservation for the next leader.
-            for (var level = 6; level <= 8 && stepsPerElection > 0; level++) cluster.Enable($"version-level-{level}");
             for (var node = 0; node < 6; node++) cluster.AddNode($"n{node}", cpu: 64, gpus: NodeGpus);
             cluster.AddQueue("vision", $"'weight':{2 + (number / 3)}");
             cluster.AddQueue("speech", $"'guarantee':{{'nvidia.com/gpu':'{8 + (4 * (number % 3))}'}}");
@@ -49,7 +45,6 @@ public sealed partial class AgingClusterTests
     public async Task Reserved_capacity_is_open_to_the_pods_that_keep_a_service_running(string arrival, int started)
     {
         using var cluster = new SteppedCluster();
-        cluster.Enable("lasting-reservations");
         cluster.AddQueue("q0");
         cluster.AddNode("n0", cpu: 4);
         cluster.AddNode("n1", cpu: 4);
@@ -79,7 +74,6 @@ public sealed partial class AgingClusterTests
     public Task A_stream_of_rollouts_does_not_starve_the_holder() => ForSeedsAsync(0, 3, async (backlogs, _) =>
     {
         var cluster = backlogs.Cluster;
-        cluster.Enable("lasting-reservations");
         cluster.AddQueue("q0");
         for (var node = 0; node < 3; node++) cluster.AddNode($"n{node}", cpu: 32, gpus: NodeGpus);
         var web = new App("web-v0", "q0", Gpus: 1) { IsOwned = true };

@@ -18,7 +18,6 @@ public sealed partial class AgingClusterTests
             var random = backlogs.Random;
             var cluster = backlogs.Cluster;
             var gpus = number % 6 == 5 ? 16 : 1 + (number % 6);
-            cluster.Enable("version-level-6");
             backlogs.StepsPerElection = 40;
             cluster.AddNode("n", cpu: 128, gpus: gpus);
             var guarantee = random.Next(2) == 0 ? $"'guarantee':{{'nvidia.com/gpu':'{gpus}'}}" : "";
@@ -134,7 +133,6 @@ public sealed partial class AgingClusterTests
     public async Task Turns_survive_an_election_before_each_of_them()
     {
         using var backlogs = TwoQueues(gpus: 1, weight: 3);
-        backlogs.Cluster.Enable("version-level-6");
         backlogs.StepsPerElection = 1;
         AddBacklogs(backlogs, "q0", "q1");
         await backlogs.RunAsync(TimeSpan.FromHours(12));

@@ -9,23 +9,20 @@ public sealed partial class AgingClusterTests
 {
     private static readonly App Rank = BacklogCluster.JobOf("rank", "q0", NodeGpus);
 
-    [Theory]
-    [InlineData(true, 0)]
-    [InlineData(false, 1)]
-    [Trait("FeatureOff", "whole-gangs"), Trait("FeatureOn", "whole-gangs")]
-    public async Task An_endless_gang_yields_the_pool_as_a_whole_and_returns_as_a_whole(bool isEnabled, int leftCount)
+    [Fact]
+    public async Task An_endless_gang_yields_the_pool_as_a_whole_and_returns_as_a_whole()
     {
-        using var cluster = await RunningGangAsync(nodeCount: 2, size: 2, isEnabled);
+        using var cluster = await RunningGangAsync(nodeCount: 2, size: 2);
 
         cluster.Add(BacklogCluster.JobOf("small", "q1", gpus: 1));
         await cluster.SettleAsync();
         cluster.ChangeLeader();
         await cluster.SettleAsync();
 
-        Assert.Equal(leftCount, cluster.Running("rank").Count);
+        Assert.Empty(cluster.Running("rank"));
         cluster.Remove(Assert.Single(cluster.Running("small")));
         await cluster.SettleAsync();
-        Assert.Equal((2, 2 - leftCount), (cluster.Running("rank").Count, cluster.VictimCount));
+        Assert.Equal((2, 2), (cluster.Running("rank").Count, cluster.VictimCount));
     }
 
     [Fact]
@@ -98,7 +95,6 @@ public sealed partial class AgingClusterTests
         {
             var random = backlogs.Random;
             var cluster = WithLimits(backlogs.Cluster, "", nodeCount: 5);
-            cluster.Enable("whole-gangs");
             var sizes = new Dictionary<string, int>();
             for (var step = 0; step < 12; step++)
             {
@@ -125,10 +121,9 @@ public sealed partial class AgingClusterTests
             }
         });
 
-    private static async Task<SteppedCluster> RunningGangAsync(int nodeCount, int size, bool isEnabled = true)
+    private static async Task<SteppedCluster> RunningGangAsync(int nodeCount, int size)
     {
         var cluster = WithLimits(new SteppedCluster(), "", nodeCount);
-        if (isEnabled) cluster.Enable("whole-gangs");
         cluster.AddGang(Rank, size, isWhole: true);
         await cluster.SettleAsync();
         return cluster;

@@ -15,8 +15,6 @@ public sealed partial class AgingClusterTests(ITestOutputHelper output)
     // With the default seed, the holder of the reservation must preempt where an alike pod has failed.
     [InlineData(96, 1, true)]
     [InlineData(4, 96, true, Explicit = true, Traits = ["Speed", "Slow"])]
-    [Trait("FeatureOff", "lasting-reservations")]
-    [Trait("FeatureOff", "borrower-promotion")]
     public async Task At_rest_every_pod_that_may_preempt_runs_and_no_victim_was_protected(
         int first, int count, bool isMixed = false)
     {

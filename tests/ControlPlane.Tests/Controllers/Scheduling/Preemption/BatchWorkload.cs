@@ -45,9 +45,6 @@ internal sealed class BatchWorkload : IDisposable
         _random = new(seed);
         _runTimes = runTimes;
         _weights = weights;
-        _cluster.Enable("lasting-reservations");
-        _cluster.Enable("version-level-6");
-        _cluster.Enable("version-level-7");
         for (var node = 0; node < GpuCount / 8; node++) _cluster.AddNode($"n{node}", cpu: 64, gpus: 8);
         var max = runTimes == RunTimes.None ? "" : $",'runTime':{{'max':'{MaxHours}h'}}";
         foreach (var (team, weight) in weights.Index()) _cluster.AddQueue($"q{team}", $"'weight':{weight}{max}");

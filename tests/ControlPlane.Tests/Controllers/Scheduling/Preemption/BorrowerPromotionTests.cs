@@ -20,7 +20,6 @@ public sealed class BorrowerPromotionTests : IDisposable
         var report = new RevocableCapacity(2000, 0, _cluster.Time.GetUtcNow());
         _cluster.Api.Patch(new(Node.Resource, null, "n"),
             Given.Parse($"{{'metadata':{{'annotations':{{'{RevocableCapacity.Annotation}':'{report}'}}}}}}"));
-        _cluster.Enable("borrower-promotion");
     }
 
     public void Dispose() => _cluster.Dispose();
@@ -31,7 +30,6 @@ public sealed class BorrowerPromotionTests : IDisposable
     [InlineData(2, false, null)]
     [InlineData(2, true, null)]
     [InlineData(1, false, "high")]
-    [Trait("FeatureOn", "borrower-promotion")]
     public async Task New_pods_leave_room_for_their_queues_borrowers(int cpu, bool endTogether, string? priorityClass)
     {
         await BorrowAsync(Borrower with { Cpu = cpu, PriorityClass = priorityClass });
@@ -103,7 +101,6 @@ public sealed class BorrowerPromotionTests : IDisposable
     [InlineData(4, true)]
     public async Task Pods_that_have_waited_leave_room_for_their_queues_borrowers(int cpu, bool reserves)
     {
-        _cluster.Enable("lasting-reservations");
         var job = BacklogCluster.JobOf("job", "batch", gpus: 0);
         _cluster.Running("lender").ForEach(_cluster.Remove);
         _cluster.Add(job, 4, "n");

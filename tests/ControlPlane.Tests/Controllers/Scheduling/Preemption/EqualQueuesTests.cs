@@ -26,7 +26,6 @@ public sealed class EqualQueuesTests : IAsyncDisposable
         var (nodeCount, cpu, memoryGi) = isLarge ? (48, 4, 15) : (10, 9, 18);
         var first = new App("a", "a", 1, isLarge ? 1 : 4);
         var second = isLarge ? new App("b", "b", 1, 10) : new App("b", "b", 3, 1);
-        _cluster.SetReclaim(true);
         for (var number = 0; number < nodeCount; number++)
         {
             var node = Given.NodeDocument($"n{number}", cpu);

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Scheduling.Status;
@@ -187,13 +186,13 @@ public sealed class FullClusterTests : IDisposable
     [Fact]
     public async Task A_large_pod_reserves_a_node_against_streams_of_small_ones()
     {
-        App[] streams = [Dev with { Cpu = 0, Gpus = 1 }, Other with { Cpu = 0, Gpus = 1 }];
+        App[] streams = [JobOf("dev", Dev.Namespace, gpus: 1), JobOf("other", Other.Namespace, gpus: 1)];
         foreach (var stream in streams) _cluster.Add(stream, 30);
         await _cluster.SettleAsync();
         _cluster.AddQueue("third");
-        await RunAsync(new("small", "third", Cpu: 0, Gpus: 1));
+        await RunAsync(JobOf("small", "third", gpus: 1));
         // Its queue's share would be larger than what the others are left with, so it cannot preempt.
-        await RunAsync(new("large", "third", Cpu: 0, Gpus: 4));
+        await RunAsync(JobOf("large", "third", gpus: 4));
         _cluster.Remove(_cluster.Running("dev")[0]);
         await _cluster.SettleAsync();
         var node = Assert.Single(_cluster.State.Reserving).NodeName;
@@ -204,6 +203,9 @@ public sealed class FullClusterTests : IDisposable
         }
 
         Assert.Equal(node, Assert.Single(_cluster.Running("large")).Spec.NodeName);
+
+        static App JobOf(string name, string queue, int gpus) =>
+            BacklogCluster.JobOf(name, queue, gpus) with { Cpu = 0 };
     }
 
     [Theory]
@@ -371,24 +373,12 @@ public sealed class FullClusterTests : IDisposable
     [Theory]
     [InlineData("prod", true)]
     [InlineData("dev", false)]
-    [Trait("FeatureOn", "job-reclaim")]
     public async Task Only_a_pod_that_another_queue_preempts_is_marked_as_reclaimed(string queue, bool isMarked)
     {
         await RunAsync(Dev, 24);
         _cluster.Add(new("urgent", queue) { PriorityClass = "high" });
         await _cluster.StepAsync();
         Assert.Equal(isMarked, Reclaiming.WasReclaimed(Assert.Single(_cluster.Terminating)));
-    }
-
-    [Fact]
-    [Trait("FeatureOff", "job-reclaim")]
-    public async Task Without_the_feature_no_victim_is_marked_as_reclaimed()
-    {
-        _cluster.Api.Patch(ClusterFeature.Key, Given.Parse("{'data':{'job-reclaim':'false'}}"));
-        await RunAsync(Dev, 24);
-        _cluster.Add(new("urgent", "prod") { PriorityClass = "high" });
-        await _cluster.StepAsync();
-        Assert.False(Reclaiming.WasReclaimed(Assert.Single(_cluster.Terminating)));
     }
 
     private static string Rule(string kind, string app) =>

@@ -2,8 +2,7 @@ using ControlPlane.Api.Clients;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
-/// <summary>The writes that could get around a queue's limit or maximum, with and without the feature.</summary>
-[Trait("FeatureOff", "queue-bounds"), Trait("FeatureOn", "queue-bounds")]
+/// <summary>The writes that could get around a queue's limit or maximum.</summary>
 public sealed class QueueBoundsTests : IDisposable
 {
     private readonly SteppedCluster _cluster = new();
@@ -17,24 +16,19 @@ public sealed class QueueBoundsTests : IDisposable
     public void Dispose() => _cluster.Dispose();
 
     [Theory]
-    [InlineData(false, "Never", 86_400)]
-    [InlineData(true, "Never", 600)]
-    [InlineData(true, "Always", 86_400)]
-    public async Task A_deletion_gives_batch_work_at_most_ten_minutes(bool isEnabled, string policy, long seconds)
+    [InlineData("Never", 600)]
+    [InlineData("Always", 86_400)]
+    public async Task A_deletion_gives_batch_work_at_most_ten_minutes(string policy, long seconds)
     {
-        if (isEnabled) _cluster.Enable("queue-bounds");
         _cluster.Add(new("task", "team") { More = $"'restartPolicy':'{policy}'" }, node: "n");
         _cluster.Api.Delete(SteppedCluster.KeyOf(_cluster.Pods[0]), new(GracePeriodSeconds: 86_400));
         await _cluster.StepAsync();
         Assert.Equal(seconds, _cluster.Pods[0].Metadata.DeletionGracePeriodSeconds);
     }
 
-    [Theory]
-    [InlineData(false, 3)]
-    [InlineData(true, 2)]
-    public async Task Another_scheduler_binds_only_within_the_limit(bool isEnabled, int boundCount)
+    [Fact]
+    public async Task Another_scheduler_binds_only_within_the_limit()
     {
-        if (isEnabled) _cluster.Enable("queue-bounds");
         _cluster.Add(new("notebook", "team") { More = "'schedulerName':'other'" }, 3);
         var rejections = new List<string>();
         foreach (var pod in _cluster.Pods)
@@ -44,7 +38,7 @@ public sealed class QueueBoundsTests : IDisposable
             if (outcomes[0] is { } rejection) rejections.Add(rejection.Message);
         }
 
-        Assert.Equal((boundCount, 3 - boundCount), (_cluster.Running("notebook").Count, rejections.Count));
+        Assert.Equal((2, 1), (_cluster.Running("notebook").Count, rejections.Count));
         Assert.All(rejections, message => Assert.Contains("has a limit of cpu: 2. It uses 2", message));
     }
 }

@@ -80,7 +80,6 @@ public sealed class RestartedMemberTests : IDisposable
 
     private async Task FillAsync()
     {
-        _cluster.Enable("lasting-reservations");
         _cluster.AddNode("n1");
         _cluster.AddQueue("team");
         _cluster.Add(Broker);

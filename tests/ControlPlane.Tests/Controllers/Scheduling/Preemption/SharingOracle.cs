@@ -41,8 +41,6 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
 
     private const double Rounding = 1e-9;
 
-    public bool PromotesBorrowers { get; init; }
-
     /// <summary>Returns a node on which a pending pod could start, and the victims, or null.</summary>
     /// <param name="held">The pods that hold regular or revocable capacity, and are not terminating.</param>
     public string? FindRoom(ModelPod pod, List<ModelPod> held, Func<ModelPod, bool> mayEvict)
@@ -114,7 +112,7 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
 
     // A pod leaves a node's free capacity to a borrower of its queue that is too large to be promoted yet.
     private bool YieldsToBorrower(ModelPod pod, ModelNode node, List<ModelPod> regular, List<ModelPod> held) =>
-        PromotesBorrowers && !pod.App.IsGang && CountFitting(pod, node, regular) > 0
+        !pod.App.IsGang && CountFitting(pod, node, regular) > 0
         && held.Exists(other => other.IsRevocable && other.Node == node.Name && other.Queue.Name == pod.Queue.Name
             && other.Priority >= pod.Priority && CountFitting(other, node, regular) == 0);
 

@@ -89,13 +89,10 @@ internal sealed class SteppedCluster : IDisposable
     private Func<Task>? _step;
     private int _roundCount;
 
-    public SteppedCluster(bool isolatesTenants = true)
+    public SteppedCluster()
     {
         Api = new(Time);
         Api.Create(Namespace.Resource, Given.NamespaceDocument("kube-system"));
-        Api.Create(ConfigMap.Resource, Given.Parse("{'metadata':{'name':'controlplane-features','namespace':"
-            + $"'kube-system'}},'data':{{'reclaim':'true','tenant-isolation':'{(isolatesTenants ? "true" : "false")}',"
-            + "'job-reclaim':'true'}}"));
         AddPriority("high", 1000);
         AddPriority("polite", 500, "Never");
         AddPriority("system-node-critical", 2_000_001_000);
@@ -213,10 +210,6 @@ internal sealed class SteppedCluster : IDisposable
         }
     }
 
-    /// <summary>Turns on a feature. It takes effect with the next leader.</summary>
-    public void Enable(string feature) =>
-        Api.Patch(ClusterFeature.Key, Given.Parse($"{{'data':{{'{feature}':'true'}}}}"));
-
     /// <summary>Writes the queues' statuses, which the stepped loop leaves out.</summary>
     public void WriteQueueStatuses()
     {
@@ -229,8 +222,7 @@ internal sealed class SteppedCluster : IDisposable
     }
 
     /// <summary>Returns the stored objects that the scheduler reads, as a preview gets them.</summary>
-    public List<ResourceObject> Objects() =>
-        [.. Kinds.SelectMany(kind => Api.All(kind)), Api.Find(ClusterFeature.Key)!];
+    public List<ResourceObject> Objects() => [.. Kinds.SelectMany(kind => Api.All(kind))];
 
     /// <summary>Returns what <c>plan</c> predicts for the pods without a node.</summary>
     public IReadOnlyList<PlannedPod> Plan()
@@ -284,7 +276,7 @@ internal sealed class SteppedCluster : IDisposable
         var events = new EventRecorder(Api, Time, NullLogger.Instance);
         if (WritesEvents) _ = events.RunAsync(_stop.Token);
         var loop = new SchedulingLoop(new(Api, informers, events, Time, NullLogger.Instance));
-        // The loop reads the feature switches from this cache, which only needs its first list.
+        // The loop reads the settings from this cache, which only needs its first list.
         using (var listing = new CancellationTokenSource())
         {
             var running = informers.For(ConfigMap.Resource).RunAsync(listing.Token);

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
@@ -80,7 +81,6 @@ public sealed class SubmitterTests : IDisposable
     [Fact]
     public async Task A_backlog_of_gangs_leaves_a_colleague_the_turn_after_the_current_reservation()
     {
-        _cluster.Enable("lasting-reservations");
         for (var gang = 0; gang < 4; gang++) _cluster.AddGang(Sweep with { Name = $"gang{gang}" }, 2);
         await _cluster.SettleAsync();
         await SubmitAsync("bob", 1);
@@ -114,13 +114,11 @@ public sealed class SubmitterTests : IDisposable
     }
 
     [Theory]
-    [InlineData("usage-by-user version-level-7", "ann 2, bob 1")]
-    [InlineData("usage-by-user", "")]
-    [InlineData("version-level-7", "")]
-    [Trait("FeatureOff", "usage-by-user"), Trait("FeatureOn", "usage-by-user")]
-    public async Task Usage_is_stored_by_user_once_that_is_enabled(string features, string expected)
+    [InlineData("true", "ann 2, bob 1")]
+    [InlineData("false", "")]
+    public async Task Usage_is_stored_by_user_once_that_is_enabled(string isEnabled, string expected)
     {
-        foreach (var feature in features.Split(' ').Append("version-level-6")) _cluster.Enable(feature);
+        SetUsageByUser(isEnabled);
         foreach (var user in (string[])["ann", "bob"])
         {
             await SubmitAsync(user, 1);
@@ -137,8 +135,7 @@ public sealed class SubmitterTests : IDisposable
     [Fact]
     public async Task The_hours_without_a_submitter_are_the_rest_of_the_total()
     {
-        string[] features = ["usage-by-user", "version-level-6", "version-level-7"];
-        foreach (var feature in features) _cluster.Enable(feature);
+        SetUsageByUser("true");
         _cluster.Add(new("web", "team"));
         await SubmitAsync("ann", 1);
         _cluster.Time.Advance(TimeSpan.FromHours(1));
@@ -167,4 +164,8 @@ public sealed class SubmitterTests : IDisposable
     private Task<ResourceObject> CreateAsync(string user, ResourceDescriptor resource, JsonObject document) =>
         _cluster.Api.For(new Caller(user, ["team"]))
             .CreateAsync(resource, "team", Encoding.UTF8.GetBytes(document.ToJsonString()), new("test"), Stop);
+
+    private void SetUsageByUser(string value) => _cluster.Api.Create(ConfigMap.Resource, Given.Parse(
+        "{'metadata':{'name':'controlplane-features','namespace':'kube-system'},"
+        + $"'data':{{'usage-by-user':'{value}'}}}}"));
 }

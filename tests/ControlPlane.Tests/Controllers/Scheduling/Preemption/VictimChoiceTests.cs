@@ -3,8 +3,7 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
-/// <summary>Which pods of one queue and priority are preempted, with and without the feature.</summary>
-[Trait("FeatureOff", "victim-choice"), Trait("FeatureOn", "victim-choice")]
+/// <summary>Which pods of one queue and priority are preempted.</summary>
 public sealed class VictimChoiceTests : IDisposable
 {
     private static readonly App Urgent = new("urgent", "team") { PriorityClass = "high", IsOwned = true };
@@ -15,12 +14,9 @@ public sealed class VictimChoiceTests : IDisposable
 
     public void Dispose() => _cluster.Dispose();
 
-    [Theory]
-    [InlineData(false, "notebook-001")]
-    [InlineData(true, "worker-001")]
-    public async Task A_pod_that_nothing_replaces_goes_after_an_apps_last_ready_pod(bool isEnabled, string victim)
+    [Fact]
+    public async Task A_pod_that_nothing_replaces_goes_after_an_apps_last_ready_pod()
     {
-        if (isEnabled) _cluster.Enable("victim-choice");
         _cluster.AddNode("n", cpu: 2);
         _cluster.Add(new("notebook", "team"), node: "n");
         _cluster.Time.Advance(TimeSpan.FromMinutes(1));
@@ -30,15 +26,12 @@ public sealed class VictimChoiceTests : IDisposable
 
         _cluster.Add(Urgent);
         await _cluster.StepAsync();
-        Assert.Equal(victim, Assert.Single(_cluster.Terminating).Metadata.Name);
+        Assert.Equal("worker-001", Assert.Single(_cluster.Terminating).Metadata.Name);
     }
 
-    [Theory]
-    [InlineData(false, "driver-001")]
-    [InlineData(true, "executor-001")]
-    public async Task An_owner_goes_after_what_it_owns(bool isEnabled, string victim)
+    [Fact]
+    public async Task An_owner_goes_after_what_it_owns()
     {
-        if (isEnabled) _cluster.Enable("victim-choice");
         _cluster.AddNode("n", cpu: 2);
         _cluster.Add(new("driver", "team") { IsOwned = true }, node: "n");
         var executor = new App("executor", "team").PodDocument("executor-001");
@@ -49,16 +42,12 @@ public sealed class VictimChoiceTests : IDisposable
 
         _cluster.Add(Urgent);
         await _cluster.StepAsync();
-        Assert.Equal(victim, Assert.Single(_cluster.Terminating).Metadata.Name);
+        Assert.Equal("executor-001", Assert.Single(_cluster.Terminating).Metadata.Name);
     }
 
-    [Theory]
-    [InlineData(false, 1)]
-    [InlineData(true, 3)]
-    public async Task Replicas_take_their_victims_on_different_nodes(bool isEnabled, int nodeCount)
+    [Fact]
+    public async Task Replicas_take_their_victims_on_different_nodes()
     {
-        _cluster.Enable("spread-replicas");
-        if (isEnabled) _cluster.Enable("victim-choice");
         for (var node = 0; node < 4; node++)
         {
             _cluster.AddNode($"n{node}", cpu: 4);
@@ -74,6 +63,6 @@ public sealed class VictimChoiceTests : IDisposable
         }
 
         var nodes = _cluster.Running("urgent").ConvertAll(pod => pod.Spec.NodeName);
-        Assert.Equal((3, nodeCount, nodeCount), (nodes.Count, nodes.Distinct().Count(), _cluster.VictimCount));
+        Assert.Equal((3, 3, 3), (nodes.Count, nodes.Distinct().Count(), _cluster.VictimCount));
     }
 }
