@@ -61,7 +61,8 @@ public sealed class InProcessClient : IResourceClient
         new(_pipeline, _caller) { _warnings = warnings, _term = _term };
 
     public Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
-        RunAsync(AccessTo("get", key), () => _pipeline.GetAsync(key, Freshness.Consistent, cancellationToken).AsTask());
+        RunAsync(AccessTo("get", key),
+            () => _pipeline.GetAsync(key, Freshness.Consistent, _caller, cancellationToken).AsTask());
 
     public Task<ResourceList> ListAsync(
         ResourceDescriptor resource, ListQuery query, CancellationToken cancellationToken) =>
@@ -69,8 +70,7 @@ public sealed class InProcessClient : IResourceClient
         {
             var freshness = query.AtRevision is { } revision ? Freshness.Exactly(revision) : Freshness.Consistent;
             var page = await _pipeline.ListAsync(
-                new ListRequest(Selection.Of(resource, query).VisibleTo(_caller),
-                    freshness)
+                new ListRequest(_pipeline.VisibleTo(_caller, Selection.Of(resource, query)), freshness)
                 { SkipsConversionWebhook = true }, cancellationToken);
             var items = new ResourceObject[page.Records.Count];
             for (var i = 0; i < items.Length; i++) items[i] = StoredObjects.ToObject(resource, page.Records[i]);
@@ -84,7 +84,8 @@ public sealed class InProcessClient : IResourceClient
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         using var cursor = await RunAsync(AccessRequest.For("watch", resource, query.Namespace), () =>
-            _pipeline.WatchAsync(Selection.Of(resource, query).VisibleTo(_caller), afterRevision, cancellationToken)
+            _pipeline.WatchAsync(
+                _pipeline.VisibleTo(_caller, Selection.Of(resource, query)), afterRevision, cancellationToken)
                 .AsTask());
         await using var cancelled = cancellationToken.UnsafeRegister(
             static state => ((WatchCursor)state!).Wake(), cursor);

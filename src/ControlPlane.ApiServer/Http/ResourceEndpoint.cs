@@ -98,9 +98,10 @@ internal sealed class ResourceEndpoint(
         if (verb is not ("get" or "list" or "watch")) pipeline.Context.Staleness.RequireWritable();
         return compact.TryServe(http, target, verb) ?? verb switch
         {
-            "get" => GetAsync(http, target, cancellationToken),
+            "get" => GetAsync(http, target, caller, cancellationToken),
             "list" => ListAsync(http, target, caller, cancellationToken),
-            "watch" => watches.ServeAsync(http, SelectionOf(http.Request, target).VisibleTo(caller), cancellationToken),
+            "watch" => watches.ServeAsync(
+                http, pipeline.VisibleTo(caller, SelectionOf(http.Request, target)), cancellationToken),
             "create" => CreateAsync(http, target, caller, cancellationToken),
             "update" => UpdateAsync(http, target, caller, cancellationToken),
             "patch" => PatchAsync(http, target, caller, cancellationToken),
@@ -145,11 +146,12 @@ internal sealed class ResourceEndpoint(
         Negotiation.Choose(
             request, isList, isWatch: false, allowsShapes: true, media => responses.CanEncode(media, resource, isList));
 
-    private async Task GetAsync(HttpContext http, RequestTarget target, CancellationToken cancellationToken)
+    private async Task GetAsync(
+        HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
         var form = FormatOf(http.Request, target.Resource, isList: false);
-        await responses.WriteAsync(
-            http, 200, await pipeline.GetAsync(target.Key, http.Request.FreshnessOfGet(), cancellationToken), form);
+        var found = await pipeline.GetAsync(target.Key, http.Request.FreshnessOfGet(), caller, cancellationToken);
+        await responses.WriteAsync(http, 200, found, form);
     }
 
     private async Task ListAsync(
@@ -166,7 +168,7 @@ internal sealed class ResourceEndpoint(
         await responses.WriteAsync(http, page, target.Resource, form);
     }
 
-    private static ListRequest ListRequestOf(HttpRequest request, RequestTarget target, Caller caller)
+    private ListRequest ListRequestOf(HttpRequest request, RequestTarget target, Caller caller)
     {
         _ = request.Number("timeoutSeconds");
         var freshness = request.FreshnessOfList();
@@ -174,8 +176,8 @@ internal sealed class ResourceEndpoint(
         var next = request.Text("continue");
         // With resourceVersion=0, ignore limit, as kube-apiserver's watch cache does.
         if (freshness.Kind == FreshnessKind.Any && next.Length == 0) limit = null;
-        return new ListRequest(
-            SelectionOf(request, target).VisibleTo(caller), freshness, limit, next.Length == 0 ? null : next);
+        var selection = pipeline.VisibleTo(caller, SelectionOf(request, target));
+        return new ListRequest(selection, freshness, limit, next.Length == 0 ? null : next);
     }
 
     private async Task CreateAsync(

@@ -92,7 +92,8 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter respons
             var sender = new WatchSender(output, frames, cursor, pipeline.Context.Time, token)
             {
                 AllowsBookmarks = start.AllowsBookmarks,
-                AllowsBroadcast = authorize is null && AllowsBroadcast(http, cursor.Selection.Resource, frames),
+                AllowsBroadcast = authorize is null && cursor.Selection.Redaction is null
+                    && AllowsBroadcast(http, cursor.Selection.Resource, frames),
                 Prepare = changes => PrepareAsync(cursor, changes, authorize, token),
             };
             await sender.RunAsync();

@@ -150,7 +150,8 @@ internal sealed class LiveWatch(LiveContext context, AccessGuard guard)
         list = list with { Name = RequestInfo.NameIn(request.FieldSelector) };
         guard.Require(caller, list);
         guard.Require(caller, list with { Verb = "watch" });
-        return Selection.Parse(resource, @namespace, request.LabelSelector, request.FieldSelector).VisibleTo(caller);
+        var selection = Selection.Parse(resource, @namespace, request.LabelSelector, request.FieldSelector);
+        return context.Pipeline.VisibleTo(caller, selection);
     }
 
     /// <exception cref="ApiException">The kind is not served.</exception>

@@ -39,6 +39,7 @@ internal delegate ValueTask<ListPage> ComputedList(ListRequest request, Cancella
 internal sealed class ApiPipeline : IAsyncDisposable
 {
     private readonly ObjectReader _reader;
+    private readonly UsagePrivacy _privacy;
 
     public ApiPipeline(
         IReplicatedStore store,
@@ -55,6 +56,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
         Feeds = new WatchFeeds(store, values);
         _reader = new ObjectReader(Context);
         Authorizer = new ClusterAuthorizer(Context);
+        _privacy = new UsagePrivacy(Context, Authorizer);
         var plugins = AdmissionPlugins.For(this, logger);
         Admission = new AdmissionChain(Context, extraPlugin is null ? plugins : plugins.Add(extraPlugin));
     }
@@ -79,7 +81,20 @@ internal sealed class ApiPipeline : IAsyncDisposable
         ResourceKey key, Freshness freshness, CancellationToken cancellationToken) =>
         Computed.TryGetValue(key.Resource, out var list)
             ? GetComputedAsync(list, key, freshness, cancellationToken)
-            : _reader.GetAsync(key with { Resource = Current(key.Resource) }, freshness, cancellationToken);
+            : _reader.GetAsync(key with { Resource = Current(key.Resource) }, freshness, null, cancellationToken);
+
+    /// <summary>Returns an object without the parts that a caller may not see.</summary>
+    public ValueTask<ResourceObject> GetAsync(
+        ResourceKey key, Freshness freshness, Caller caller, CancellationToken cancellationToken) =>
+        _privacy.RedactionFor(key.Resource, caller) is { } redaction
+            ? _reader.GetAsync(key, freshness, redaction, cancellationToken)
+            : GetAsync(key, freshness, cancellationToken);
+
+    /// <summary>Restricts a list or a watch to the objects and the parts that a caller may see.</summary>
+    public Selection VisibleTo(Caller caller, Selection selection) =>
+        _privacy.RedactionFor(selection.Resource, caller) is { } redaction
+            ? selection with { Redaction = redaction }
+            : selection.VisibleTo(caller);
 
     public ValueTask<ListPage> ListAsync(ListRequest request, CancellationToken cancellationToken) =>
         Computed.TryGetValue(request.Selection.Resource, out var list)

@@ -21,7 +21,7 @@ internal sealed class ObjectReader(PipelineContext context)
 
     /// <exception cref="ApiException">404 if the object does not exist.</exception>
     public async ValueTask<ResourceObject> GetAsync(
-        ResourceKey key, Freshness freshness, CancellationToken cancellationToken)
+        ResourceKey key, Freshness freshness, Func<Record, Record>? redaction, CancellationToken cancellationToken)
     {
         var view = await ViewAsync(freshness, cancellationToken);
         var record = context.Require(view, key);
@@ -30,7 +30,7 @@ internal sealed class ObjectReader(PipelineContext context)
             record = (await ConvertAsync([record], view, key.Resource, cancellationToken))[0];
         }
 
-        return StoredObjects.ToObject(key.Resource, record);
+        return StoredObjects.ToObject(key.Resource, redaction?.Invoke(record) ?? record);
     }
 
     /// <exception cref="ApiException">
@@ -65,6 +65,7 @@ internal sealed class ObjectReader(PipelineContext context)
 
         var page = List(view, request with { Selection = selection }, prefix, candidates, expiresAt);
         if (selection.IsRedacted) return page with { Records = [.. page.Records.Select(NetworkFields.OfPod)] };
+        if (selection.Redaction is { } redaction) return page with { Records = [.. page.Records.Select(redaction)] };
         if (request.SkipsConversionWebhook || !ConversionWebhooks.Apply(selection.Resource)) return page;
         var converted = await ConvertAsync(page.Records, view, selection.Resource, cancellationToken);
         // A page may be shorter than its limit, or empty, and still have a continue token.

@@ -250,6 +250,7 @@ internal sealed class WatchCursor : IDisposable
     {
         if (Selection.TypeOf(change, out var usesPrevious) is not { } type) return;
         if (Selection.IsRedacted) change = change.Redacted;
+        if (Selection.Redaction is { } redaction) change = change.RedactedBy(redaction);
         if (change.IsDeletion && RemovalClock is { } clock && change.AsMarkedRemoval(clock.GetUtcNow()) is { } marked)
         {
             changes.Add(new SelectedChange(WatchEventType.Modified, marked.Marking, UsesPrevious: false));

@@ -15,7 +15,7 @@ internal static class UsageCommand
     private const string WhyNone = "Usage is stored every five minutes, for pods with requests.";
 
     private const string WhyNoUsers = "The Jobs of users other than administrators are stored every five minutes, "
-        + "with the feature usage-by-user.";
+        + "with the feature usage-by-user. You see the users of the queues in which you may list pods.";
 
     public static Command Create(Terminal terminal)
     {
