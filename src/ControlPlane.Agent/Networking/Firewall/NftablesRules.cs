@@ -315,7 +315,7 @@ internal sealed class NftablesRules(string data, TimeProvider time, ILogger logg
 
     // NFS and other services trust a node's ports below 1024, which any process in a pod can bind. The host keeps
     // such ports, because it may mount an export through a Service.
-    private void AddMasqueradingChain(NftablesBatch batch)
+    private static void AddMasqueradingChain(NftablesBatch batch)
     {
         batch.AddChain(Masquerading);
         batch.AddRule(Masquerading, rule =>

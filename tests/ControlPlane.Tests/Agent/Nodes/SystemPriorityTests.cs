@@ -2,7 +2,6 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Harness;
