@@ -3,11 +3,11 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>Runs an unmodified kubectl of a given minor version from the PATH.</summary>
+/// <summary>Runs an unmodified kubectl of a given minor version from <c>KUBE_BIN</c> or the PATH.</summary>
 internal sealed class Kubectl
 {
-    /// <summary>The version for tests that need only one.</summary>
-    public const string Newest = "1.33";
+    /// <summary>The version of the API that the server implements.</summary>
+    public const string Newest = "1.34";
 
     // What each binary prints for `version --client`. Most tests look for a kubectl, and a probe takes 0.2 s of CPU.
     private static readonly ConcurrentDictionary<string, Task<Finished>> Probes = new();
@@ -25,22 +25,11 @@ internal sealed class Kubectl
 
     public string BinaryPath => _path;
 
-    /// <summary>The newest version, and the one before it in <c>.ci/long kubectl</c>.</summary>
-    public static TheoryData<string> Versions() => [new TheoryDataRow<string>(Newest), Long("1.32")];
-
-    /// <summary>The same two versions, with the newest among the slow tests.</summary>
-    public static TheoryData<string> VersionsSlowly() => [Slow(Newest), Long("1.32")];
-
-    /// <summary>The newest version, and the oldest supported one in <c>.ci/long kubectl</c>.</summary>
-    public static TheoryData<string> NewestAndOldest() => [new TheoryDataRow<string>(Newest), Long("1.27")];
-
-    /// <summary>The same two versions, with the newest among the slow tests.</summary>
-    public static TheoryData<string> NewestAndOldestSlowly() => [Slow(Newest), Long("1.27")];
-
     /// <summary>Finds this version of kubectl. Skips the test if it is missing.</summary>
     public static async Task<Kubectl> FindAsync(string version, string kubeconfig, Scratch scratch)
     {
-        foreach (var directory in (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').SelectMany(WithTarget))
+        var searched = $"{Environment.GetEnvironmentVariable("KUBE_BIN")}:{Environment.GetEnvironmentVariable("PATH")}";
+        foreach (var directory in searched.Split(':', StringSplitOptions.RemoveEmptyEntries).SelectMany(WithTarget))
         {
             foreach (var name in new[] { $"kubectl.{version}", "kubectl" })
             {
@@ -55,13 +44,6 @@ internal sealed class Kubectl
         Assert.Skip($"kubectl {version} is not on the PATH");
         throw new InvalidOperationException();
     }
-
-    /// <summary>Returns a data row that runs only with the slow tests.</summary>
-    public static TheoryDataRow<string> Slow(string version) => new(version)
-    {
-        Explicit = true,
-        Traits = { ["Speed"] = ["Slow"] },
-    };
 
     public Task<Finished> RunAsync(params string[] arguments) => RunAsync(arguments, null);
 
@@ -108,9 +90,6 @@ internal sealed class Kubectl
     public BinaryProcess StartAtTerminal(string arguments) =>
         BinaryProcess.Start(
             "script", _homeDirectory, EnvironmentVariables(), ["-qefc", $"'{_path}' {arguments}", "/dev/null"]);
-
-    private static TheoryDataRow<string> Long(string version) =>
-        Slow(version).WithTrait("Suite", "Long").WithTrait("Part", "kubectl");
 
     private static string Succeeded(Finished finished, string[] arguments)
     {

@@ -55,8 +55,8 @@ public static class OpenApiDocuments
     }
 
     /// <summary>
-    /// Returns the v2 document as <c>application/com.github.proto-openapi.spec.v2@v1.0+protobuf</c>, which kubectl 1.28
-    /// and earlier request.
+    /// Returns the v2 document as <c>application/com.github.proto-openapi.spec.v2@v1.0+protobuf</c>, which client-go
+    /// requests.
     /// </summary>
     public static byte[] V2Protobuf(ResourceRegistry registry)
     {

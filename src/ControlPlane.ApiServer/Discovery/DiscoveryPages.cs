@@ -69,7 +69,7 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, ImmutableArray<R
         };
     }
 
-    // kubectl 1.28 and earlier accept only protobuf here.
+    // client-go accepts only protobuf here.
     private static bool WantsProtobuf(HttpRequest request) =>
         request.Headers.Accept.ToString() is var accept
             && accept.Contains("proto-openapi.spec.v2", StringComparison.Ordinal)

@@ -8,8 +8,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace ControlPlane.ApiServer.Sessions;
 
 /// <summary>
-/// The protocol upgrade that a client requests. kubectl 1.29 and earlier use SPDY/3.1. Later versions use a WebSocket,
-/// with SPDY tunneled in it for <c>port-forward</c>.
+/// The protocol upgrade that a client requests. Go programs and kubectl up to 1.29 use SPDY/3.1. Later versions use a
+/// WebSocket, with SPDY tunneled in it for <c>port-forward</c>.
 /// </summary>
 /// <param name="IsSocket">True for a WebSocket; false for SPDY directly on the connection.</param>
 /// <param name="Protocol">The negotiated subprotocol, or "" if the client offered none.</param>

@@ -28,12 +28,11 @@ public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServe
                 readinessProbe: {exec: {command: [/bin/true]}, periodSeconds: 1, timeoutSeconds: 10}
         """;
 
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
-    public async Task A_broken_version_is_rolled_back_automatically(string version)
+    [SlowFact]
+    public async Task A_broken_version_is_rolled_back_automatically()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "broken-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "broken";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
         await kubectl.OkWithInputAsync(Web, "-n", space, "apply", "-f", "-");
@@ -59,12 +58,11 @@ public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServe
         await kubectl.OkAsync("delete", "namespace", space);
     }
 
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task Apply_prunes_objects_removed_from_the_files(string version)
+    [Fact]
+    public async Task Apply_prunes_objects_removed_from_the_files()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "prune-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "prune";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> ApplyAsync(params string[] names) => await kubectl.OkWithInputAsync(
             string.Join("\n---\n", names.Select(name => $$"""

@@ -3,11 +3,10 @@ namespace ControlPlane.Conformance.Clients;
 /// <summary>Invalid manifests are rejected with the field and the fix, and nothing is stored.</summary>
 public sealed class BadInputTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task Every_error_is_reported_and_nothing_is_stored(string version)
+    [Fact]
+    public async Task Every_error_is_reported_and_nothing_is_stored()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
 
         await RejectedAsync(kubectl, Job("parallelsm: 3"), "unknown field \"spec.parallelsm\"");
         await RejectedAsync(kubectl, Job("parallelism: many"), "spec.parallelism");

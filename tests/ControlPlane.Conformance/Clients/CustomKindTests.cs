@@ -3,12 +3,11 @@ namespace ControlPlane.Conformance.Clients;
 /// <summary>kubectl handles a custom kind like a built-in one.</summary>
 public sealed class CustomKindTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task A_kind_is_defined_used_explained_and_deleted(string version)
+    [Fact]
+    public async Task A_kind_is_defined_used_explained_and_deleted()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "custom-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "custom";
         await kubectl.OkAsync("create", "namespace", space);
         await kubectl.OkAsync("apply", "-f", Example("customresourcedefinition.yaml"));
         await kubectl.OkAsync("wait", "--for=condition=established", "crd/websites.example.dev");

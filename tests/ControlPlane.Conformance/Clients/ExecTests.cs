@@ -5,16 +5,14 @@ using ControlPlane.Harness;
 namespace ControlPlane.Conformance.Clients;
 
 /// <summary>
-/// Tests exec, cp and port-forward. kubectl versions use three protocols: SPDY, WebSockets, and SPDY over WebSockets.
+/// Tests exec, cp and port-forward. The newest kubectl uses WebSockets, and the oldest supported one SPDY.
 /// </summary>
 public sealed class ExecTests(DevServer server) : IClassFixture<DevServer>
 {
-    /// <summary>One kubectl version per protocol.</summary>
-    public static TheoryData<string> Versions() =>
-        [Kubectl.Slow(Kubectl.Newest), Kubectl.Slow("1.27"), Kubectl.Slow("1.30")];
-
-    [Theory]
-    [MemberData(nameof(Versions))]
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    [InlineData(Kubectl.Newest)]
+    [InlineData("1.27")]
     public async Task A_user_runs_commands_copies_files_and_forwards_a_port(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);

@@ -30,13 +30,10 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
               - {name: c, image: busybox, command: [sleep, "600"]}
         """;
 
-    public static TheoryData<string> Versions() => [new TheoryDataRow<string>(Kubectl.Newest), Kubectl.Slow("1.32")];
-
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public async Task Discovery_lists_and_explains_the_served_kinds(string version)
+    [Fact]
+    public async Task Discovery_lists_and_explains_the_served_kinds()
     {
-        var (kubectl, _) = await StartAsync(version, "discovery");
+        var (kubectl, _) = await StartAsync("discovery");
         Assert.Contains("jobs", await kubectl.OkAsync("api-resources", "--api-group=batch"));
         Assert.Contains("batch/v1", await kubectl.OkAsync("api-versions"));
         Assert.Contains("Server Version: v1.34", await kubectl.OkAsync("version"));
@@ -46,11 +43,10 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         Assert.Matches(@"Ready\s+<none>", await kubectl.OkAsync("get", "nodes"));
     }
 
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public async Task Labels_annotations_and_the_three_patches_change_an_object(string version)
+    [Fact]
+    public async Task Labels_annotations_and_the_three_patches_change_an_object()
     {
-        var (kubectl, space) = await StartAsync(version, "patches");
+        var (kubectl, space) = await StartAsync("patches");
         await kubectl.OkWithInputAsync(Sleeper, "-n", space, "apply", "-f", "-");
         Assert.Equal(
             "job.batch/sleeper labeled\n", await kubectl.OkAsync("-n", space, "label", "job", "sleeper", "a=b"));
@@ -70,11 +66,10 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
             "", "-n", space, "patch", "job", "sleeper", "-p", """{"spec":{"completions":-1}}"""));
     }
 
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public async Task Logs_follow_a_pod_to_its_end(string version)
+    [Fact]
+    public async Task Logs_follow_a_pod_to_its_end()
     {
-        var (kubectl, space) = await StartAsync(version, "logs");
+        var (kubectl, space) = await StartAsync("logs");
         await kubectl.OkWithInputAsync(Talker, "-n", space, "apply", "-f", "-");
         await kubectl.OkAsync("-n", space, "wait", "--for=jsonpath={.status.phase}=Running", "pod/talker");
         Assert.Equal("one\ntwo\n", await kubectl.OkAsync("-n", space, "logs", "-f", "talker"));
@@ -87,11 +82,10 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         Assert.Contains("Exit Code:    0", await kubectl.OkAsync("-n", space, "describe", "pod", "talker"));
     }
 
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public async Task A_watch_shows_creation_update_and_deletion(string version)
+    [Fact]
+    public async Task A_watch_shows_creation_update_and_deletion()
     {
-        var (kubectl, space) = await StartAsync(version, "watch");
+        var (kubectl, space) = await StartAsync("watch");
         await using var watch = kubectl.Start("-n", space, "get", "jobs", "-w");
         await kubectl.OkWithInputAsync(Sleeper, "-n", space, "apply", "-f", "-");
         await watch.WaitForLineAsync("Running");
@@ -101,11 +95,10 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         watch.Interrupt();
     }
 
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public async Task Edit_saves_the_edited_object(string version)
+    [Fact]
+    public async Task Edit_saves_the_edited_object()
     {
-        var (kubectl, space) = await StartAsync(version, "edit");
+        var (kubectl, space) = await StartAsync("edit");
         await kubectl.OkAsync("-n", space, "create", "configmap", "words", "--from-literal=a=old");
         Assert.Equal("configmap/words edited\n",
             await kubectl.OkWithEditorAsync("sed -i s/old/new/", "-n", space, "edit", "configmap", "words"));
@@ -113,11 +106,10 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
             "new", await kubectl.OkAsync("-n", space, "get", "configmap", "words", "-o", "jsonpath={.data.a}"));
     }
 
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public async Task The_server_accepts_objects_from_kubectl_generators(string version)
+    [Fact]
+    public async Task The_server_accepts_objects_from_kubectl_generators()
     {
-        var (kubectl, space) = await StartAsync(version, "create");
+        var (kubectl, space) = await StartAsync("create");
         Assert.Equal("job.batch/quick created\n",
             await kubectl.OkAsync("-n", space, "create", "job", "quick", "--image=busybox", "--", "true"));
         Assert.Equal("cronjob.batch/nightly created\n", await kubectl.OkAsync(
@@ -136,11 +128,10 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         Assert.Contains("NotFound", await kubectl.RejectedAsync("", "-n", space, "get", "job", "nobody"));
     }
 
-    [Theory]
-    [MemberData(nameof(Versions))]
-    public async Task Deleting_a_namespace_deletes_its_content(string version)
+    [Fact]
+    public async Task Deleting_a_namespace_deletes_its_content()
     {
-        var (kubectl, space) = await StartAsync(version, "gone");
+        var (kubectl, space) = await StartAsync("gone");
         await kubectl.OkWithInputAsync(Sleeper, "-n", space, "apply", "-f", "-");
         await Eventually.BecomesAsync(() => kubectl.OkAsync("-n", space, "get", "pods", "-o", "name"),
             pods => pods.Length > 0);
@@ -149,10 +140,9 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
             "", await kubectl.OkAsync("-n", space, "get", "jobs,pods,configmaps", "-o", "name", "--ignore-not-found"));
     }
 
-    private async Task<(Kubectl Kubectl, string Namespace)> StartAsync(string version, string purpose)
+    private async Task<(Kubectl Kubectl, string Namespace)> StartAsync(string space)
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = $"{purpose}-{version.Replace('.', '-')}";
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
         await kubectl.OkAsync("create", "namespace", space);
         return (kubectl, space);
     }

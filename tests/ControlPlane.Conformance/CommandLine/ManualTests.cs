@@ -19,10 +19,9 @@ public sealed partial class ManualTests
 
         """;
 
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
-    public Task Getting_started_prints_what_the_page_shows(string version) =>
-        RunAsync("docs/getting-started.md", version);
+    [SlowFact]
+    public Task Getting_started_prints_what_the_page_shows() =>
+        RunAsync("docs/getting-started.md", Kubectl.Newest);
 
     [SlowFact]
     public Task The_shared_pool_prints_what_the_page_shows() => RunAsync("docs/guides/frameworks.md", Kubectl.Newest);

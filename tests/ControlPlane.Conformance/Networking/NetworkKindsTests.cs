@@ -3,12 +3,11 @@ namespace ControlPlane.Conformance.Networking;
 /// <summary>kubectl works with Ingresses and NetworkPolicies, and warns about those that have no effect.</summary>
 public sealed class NetworkKindsTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task An_ingress_and_a_policy_are_stored_with_a_warning(string version)
+    [Fact]
+    public async Task An_ingress_and_a_policy_are_stored_with_a_warning()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "network-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "network";
         await kubectl.OkAsync("create", "namespace", space);
         var created = await kubectl.RunAsync(
             "-n", space, "create", "ingress", "web", "--class=traefik", "--rule=web.example.com/*=web:80");

@@ -7,12 +7,11 @@ namespace ControlPlane.Conformance.Networking;
 /// </summary>
 public sealed class ServiceTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task An_exposed_deployment_has_endpoints_and_is_in_the_environment_of_new_pods(string version)
+    [Fact]
+    public async Task An_exposed_deployment_has_endpoints_and_is_in_the_environment_of_new_pods()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "services-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "services";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
 

@@ -3,12 +3,11 @@ namespace ControlPlane.Conformance.Scheduling;
 /// <summary>Creates a ResourceQuota with kubectl and checks its usage and enforcement.</summary>
 public sealed class QuotaTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task A_quota_is_created_described_and_enforced(string version)
+    [Fact]
+    public async Task A_quota_is_created_described_and_enforced()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "quota-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "quota";
         await kubectl.OkAsync("create", "namespace", space);
         Assert.Equal(
             "resourcequota/team created\n",

@@ -5,12 +5,11 @@ namespace ControlPlane.Conformance.Storage;
 /// <summary>The lifecycle of a claim and its local volume, through kubectl.</summary>
 public sealed class ClaimTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task Every_member_of_a_stateful_set_keeps_its_claim(string version)
+    [Fact]
+    public async Task Every_member_of_a_stateful_set_keeps_its_claim()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "claims-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "claims";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
 

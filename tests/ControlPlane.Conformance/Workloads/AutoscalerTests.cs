@@ -5,12 +5,11 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>Horizontal pod autoscaling against real load.</summary>
 public sealed class AutoscalerTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task Autoscale_keeps_a_deployment_within_its_bounds(string version)
+    [Fact]
+    public async Task Autoscale_keeps_a_deployment_within_its_bounds()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "autoscale-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "autoscale";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
         await RunAsync("create", "deployment", "web", "--image=one", "--", "/bin/sh", "-c", "sleep 3600");

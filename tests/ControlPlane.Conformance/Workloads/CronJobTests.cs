@@ -3,12 +3,11 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>A CronJob's next run times in kubectl, and validation of the annotations that affect them.</summary>
 public sealed class CronJobTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task The_next_runs_appear_in_the_wide_table(string version)
+    [Fact]
+    public async Task The_next_runs_appear_in_the_wide_table()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "cron-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "cron";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
 

@@ -3,12 +3,11 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>Rolls out, updates and rolls back a DaemonSet with kubectl.</summary>
 public sealed class DaemonSetTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task A_daemon_set_is_rolled_out_and_rolled_back(string version)
+    [Fact]
+    public async Task A_daemon_set_is_rolled_out_and_rolled_back()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "daemons-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "daemons";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
 

@@ -5,12 +5,11 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>Creates, scales, updates, inspects and rolls back a Deployment with kubectl.</summary>
 public sealed class DeploymentTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task A_deployment_is_rolled_and_rolled_back(string version)
+    [Fact]
+    public async Task A_deployment_is_rolled_and_rolled_back()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "web-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "web";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
 

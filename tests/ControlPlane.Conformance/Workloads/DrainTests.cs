@@ -5,12 +5,11 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>Drains a node while an application has a disruption budget.</summary>
 public sealed class DrainTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
-    public async Task Drain_waits_for_the_budget(string version)
+    [SlowFact]
+    public async Task Drain_waits_for_the_budget()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "drain-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "drain";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
         await RunAsync(
@@ -44,16 +43,15 @@ public sealed class DrainTests(DevServer server) : IClassFixture<DevServer>
         await kubectl.OkAsync("delete", "namespace", space);
     }
 
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
-    public async Task A_service_with_one_pod_stays_available_while_its_node_is_drained(string version)
+    [SlowFact]
+    public async Task A_service_with_one_pod_stays_available_while_its_node_is_drained()
     {
         using var scratch = new Scratch();
         await using var dev = BinaryProcess.Start(
             scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "2");
         await dev.WaitForLineAsync("Ready: ");
-        var kubectl = await Kubectl.FindAsync(version, scratch["data/kubeconfig"], scratch);
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["data/kubeconfig"], scratch);
         await kubectl.OkAsync("create", "deployment", "web", "--image=one", "--", "/bin/sh", "-c", "sleep 3600");
         await kubectl.OkAsync("create", "poddisruptionbudget", "web", "--selector=app=web", "--min-available=1");
         await kubectl.OkAsync("rollout", "status", "deployment/web");

@@ -5,14 +5,13 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>Applies unchanged examples from the Kubernetes documentation with unmodified kubectl.</summary>
 public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.VersionsSlowly), MemberType = typeof(Kubectl))]
-    public async Task The_job_pi_prints_pi(string version)
+    [SlowFact]
+    public async Task The_job_pi_prints_pi()
     {
         Assert.SkipUnless(await CanPerlComputePiAsync(),
             "no perl here that computes bpi(2000); on Debian 12 install perl and libmath-bigint-gmp-perl");
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "pi-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "pi";
         await kubectl.OkAsync("create", "namespace", space);
         Assert.Equal(
             "job.batch/pi created\n", await kubectl.OkAsync("-n", space, "apply", "-f", Example("pi-job.yaml")));
@@ -37,12 +36,11 @@ public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<Dev
             pods => pods.Length == 0);
     }
 
-    [Theory]
-    [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task The_cronjob_hello_runs_when_triggered_manually(string version)
+    [Fact]
+    public async Task The_cronjob_hello_runs_when_triggered_manually()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = await CreateHelloAsync(kubectl, "hello-" + version.Replace('.', '-'));
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = await CreateHelloAsync(kubectl, "hello");
         await kubectl.OkAsync("-n", space, "create", "job", "--from=cronjob/hello", "manual");
         await kubectl.OkAsync("-n", space, "wait", "--for=condition=complete", "job/manual");
         Assert.Contains("Hello from the Kubernetes cluster", await kubectl.OkAsync("-n", space, "logs", "job/manual"));

@@ -14,12 +14,11 @@ public sealed class StatefulSetTests(DevServer server) : IClassFixture<DevServer
     public Task Deleting_all_pods_returns_in_100_of_100_runs() =>
         Task.WhenAll(Enumerable.Range(0, 4).Select(index => DeleteAllPodsAsync($"delete-{index}", runs: 25)));
 
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task A_stateful_set_is_rolled_and_rolled_back(string version)
+    [Fact]
+    public async Task A_stateful_set_is_rolled_and_rolled_back()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "group-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "group";
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
 

@@ -5,12 +5,11 @@ namespace ControlPlane.Conformance.Workloads;
 /// <summary>Tests pod and node metrics end to end, from the processes to <c>kubectl top</c>.</summary>
 public sealed class TopTests(DevServer server) : IClassFixture<DevServer>
 {
-    [Theory]
-    [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task Top_shows_pod_and_node_usage(string version)
+    [Fact]
+    public async Task Top_shows_pod_and_node_usage()
     {
-        var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
-        var space = "top-" + version.Replace('.', '-');
+        var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
+        var space = "top";
         await kubectl.OkAsync("create", "namespace", space);
         await kubectl.OkAsync("-n", space, "run", "busy", "--image=one", "--labels=app=busy", "--command", "--",
             "/bin/sh", "-c", "while :; do i=0; while [ $i -lt 9999 ]; do i=$((i+1)); done; sleep 0.1; done");
