@@ -32,8 +32,6 @@ internal sealed class CacheWorld : World, IKnownObjects, IIndexedWorld
 
     public string ChildAnnotation { get; set; } = ChildAnnotations.Anonymous;
 
-    public AdoptedChildren? Adopted { get; set; }
-
     /// <summary>The selectors of the kinds that are cached in part, or null.</summary>
     public IReadOnlyDictionary<GroupVersionKind, ListQuery>? Queries { get; set; }
 
@@ -56,8 +54,6 @@ internal sealed class CacheWorld : World, IKnownObjects, IIndexedWorld
     public override string? CreateError { get; }
 
     public override string? RejectionOf(string group) => Rejected.Entries.GetValueOrDefault(group)?.Error;
-
-    public bool HasAdopted(string uid) => Adopted?.Contains(uid) == true;
 
     public override T? Get<T>(string? @namespace, string name) where T : class =>
         CacheOf(T.Resource).Get(@namespace, name)?.As<T>();

@@ -13,8 +13,6 @@ namespace ControlPlane.Controllers.Runtime;
 /// <summary>Writes the children of <see cref="Plan.Own"/> by server-side apply.</summary>
 internal sealed class ChildApplier(IResourceClient client, string manager)
 {
-    public AdoptedChildren Adopted { get; } = new();
-
     /// <exception cref="ApiException"><c>AlreadyExists</c> if the name is taken, as for a plain create.</exception>
     public async Task<ResourceObject> CreateAsync(ResourceKey key, JsonObject child, CancellationToken canceled)
     {
@@ -40,7 +38,6 @@ internal sealed class ChildApplier(IResourceClient client, string manager)
         var patched = patch is { SupersededManagers: not null, Body.Count: > 0 }
             ? await WriteAsync(PatchKind.Merge, patch.Body, version)
             : null;
-        if (patch.IsAdoption && patched is not null) Adopted.Add(patched.Uid);
         ResourceObject applied;
         try
         {

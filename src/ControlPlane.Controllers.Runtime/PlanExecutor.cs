@@ -33,8 +33,6 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
     private readonly ChildApplier _applier = new(client, component);
     private readonly ChildSuccession _succession = new(client, component);
 
-    public AdoptedChildren Adopted => _applier.Adopted;
-
     /// <summary>The custom kinds without a status subresource, whose status is written with the object.</summary>
     public IReadOnlySet<GroupVersionKind>? InlineStatusKinds { get; set; }
 

@@ -103,7 +103,7 @@ internal sealed class AdmissionClient : IAsyncDisposable
             catch (Exception error) when (error is ApiException or ArgumentException)
             {
                 var cause = error is ApiException { Status.Code: 404 }
-                    ? "this server does not call plug-ins (Kubernetes and ControlPlane 0.2 do not)"
+                    ? "this server does not call plug-ins (Kubernetes does not)"
                     : error.Message;
                 _output.WriteLine($"admission is not active: {cause}; Default and Validate are not called");
             }

@@ -24,7 +24,7 @@ public static class PluginProtocol
     /// <summary>
     /// The prefix of the line that a plug-in prints for the argument <c>--declaration</c>. The rest is JSON:
     /// <c>defines</c> lists names of CRDs, and <c>reconciles</c>, <c>owns</c>, <c>watches</c>, <c>defaults</c> and
-    /// <c>validates</c> list objects with <c>group</c>, <c>version</c> and <c>resource</c>. Since release 0.4,
+    /// <c>validates</c> list objects with <c>group</c>, <c>version</c> and <c>resource</c>.
     /// <c>schemas</c> maps each CRD's name to its schema, and <c>reconcilers</c> lists the reconcilers' names.
     /// </summary>
     public const string DeclarationMark = "plugin-declaration ";

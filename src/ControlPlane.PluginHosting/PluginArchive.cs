@@ -47,14 +47,14 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
 
     /// <summary>
     /// Set while the current revision is on trial: the number of the one that the leader restores if it exits before it
-    /// is ready, or 0 if there is none. An annotation holds it, which earlier releases ignore.
+    /// is ready, or 0 if there is none. An annotation holds it.
     /// </summary>
     public long? FallbackNumber { get; init; }
 
     public PluginRevision? Fallback => Revisions.Skip(1).FirstOrDefault(revision => revision.Number == FallbackNumber);
 
     /// <summary>The fallback of the next revision. One that is still on trial is not known to work.</summary>
-    public long WorkingNumber => FallbackNumber ?? Current.Number;
+    public long WorkingNumber => FallbackNumber ?? (Current.CanRun ? Current.Number : 0);
 
     /// <summary>The key of the head Secret.</summary>
     public ResourceKey Head => HeadOf(Name);
@@ -77,7 +77,7 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
         }
         else if (int.TryParse(Text("pieces"), out var count))
         {
-            // Releases up to 0.2 write and read only "version" and "pieces".
+            // Releases up to 0.2 wrote only "version" and "pieces".
             revisions = [new(Text("version"), count)];
         }
 
@@ -135,15 +135,11 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
 
     /// <summary>Makes a revision the current one, and deletes those beyond the retained history.</summary>
     /// <param name="revision">Its chunks must be stored. Its number is ignored.</param>
-    /// <param name="installedSchemas">
-    /// The schemas that the current revision has installed. They are stored with it if its build declares none, so
-    /// that a rollback to it can be checked.
-    /// </param>
     /// <param name="isTrial">Whether to set <see cref="FallbackNumber"/>.</param>
     /// <returns>The revision with its new number, or null if an equal one was already current.</returns>
     public static async Task<PluginRevision?> ActivateAsync(
         IResourceClient client, string name, PluginRevision revision, CancellationToken cancellationToken,
-        JsonObject? installedSchemas = null, bool isTrial = false)
+        bool isTrial = false)
     {
         // The leader writes the plug-in's state to the same Secret.
         var activated = await client.RetryOnConflictAsync(HeadOf(name), WriteHeadAsync, cancellationToken);
@@ -159,13 +155,6 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
             var stored = head is null ? null : Of(head);
             var earlier = stored?.Revisions ?? [];
             if (earlier is [var current, ..] && current.Content == revision.Content) return null;
-            if (installedSchemas is not null && earlier is [{ Declaration: { Schemas: null } declaration }, ..])
-            {
-                var completed = (JsonObject)declaration.Document.DeepClone();
-                completed["schemas"] = installedSchemas.DeepClone();
-                earlier = earlier.SetItem(0, earlier[0] with { Declaration = new(completed) });
-            }
-
             var archive = Succeed(name, earlier, revision, isTrial ? stored?.WorkingNumber ?? 0 : null);
             var body = archive.EncodeHead(head?.ResourceVersion);
             if (head is null) await client.CreateAsync(Secret.Resource, Namespace, body, Write, cancellationToken);
@@ -258,8 +247,6 @@ internal sealed record PluginArchive(string Name, ImmutableArray<PluginRevision>
 
     private byte[] EncodeHead(long? resourceVersion) => Encode(Head, Name, HeadType, new()
     {
-        ["version"] = Encoding.UTF8.GetBytes(Current.Version),
-        ["pieces"] = Encoding.UTF8.GetBytes($"{Current.ChunkCount}"),
         ["revisions"] = JsonBytes.Of(
             new JsonObject { ["items"] = new JsonArray([.. Revisions.Select(revision => revision.ToDocument())]) }),
     }, resourceVersion, FallbackNumber is null ? null : new JsonObject { [FallbackAnnotation] = $"{FallbackNumber}" });

@@ -31,7 +31,7 @@ internal sealed record PluginDeclaration(JsonObject Document)
     /// <summary>Returns the name of the Secret with the key that encrypts a plug-in's call results.</summary>
     public static string KeySecretOf(string plugin) => $"plugin-key.{plugin}";
 
-    /// <summary>The schema of each CRD by its name. Null for a build of release 0.3 or earlier.</summary>
+    /// <summary>The schema of each CRD by its name.</summary>
     public JsonObject? Schemas => Document.Object("schemas");
 
     /// <summary>Returns the qualified resource names in one of the lists, such as <c>owns</c>.</summary>

@@ -1,7 +1,6 @@
 using System.Threading.Channels;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
@@ -12,14 +11,12 @@ namespace ControlPlane.PluginHosting;
 /// <summary>What the plug-in host needs from its server.</summary>
 /// <param name="Server">The URL at which plug-ins reach this server.</param>
 /// <param name="IssueToken">Issues a ServiceAccount token with a lifetime.</param>
-/// <param name="WriteAdminKubeConfig">Writes the kubeconfig for plug-ins that release 0.2 or earlier added.</param>
 /// <param name="NextKeyChange">Returns a task that completes when the cluster's keys next change.</param>
 internal sealed record PluginHostOptions(
     string DataDirectory,
     Uri Server,
     Func<string> AuthorityPem,
     Func<ServiceAccount, TimeSpan, string> IssueToken,
-    Action<string> WriteAdminKubeConfig,
     Func<Task> NextKeyChange)
 {
     /// <summary>The directory for the plug-ins that run as the server's user.</summary>
@@ -30,7 +27,6 @@ internal sealed record PluginHostOptions(
 internal sealed class PluginHost : IController
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(500);
 
     private readonly ControllerContext _context;
     private readonly PluginHostOptions _options;
@@ -41,7 +37,6 @@ internal sealed class PluginHost : IController
 
     // Plug-ins may have been removed under another leader, so a term starts with pruning.
     private bool _needsPruning = true;
-    private long? _orphansSeenAt;
 
     public PluginHost(ControllerContext context, PluginHostOptions options)
     {
@@ -61,13 +56,12 @@ internal sealed class PluginHost : IController
         try
         {
             await _secrets.WhenSynced(cancellationToken);
-            // A killed server leaves files behind, and so do earlier releases.
+            // A killed server leaves files behind.
             await PluginSandbox.DeleteAsync(_options.Directory);
             while (true)
             {
                 var isDone = await SyncAsync(cancellationToken);
                 if (isDone) await _changes.Reader.ReadAsync(cancellationToken);
-                else await Task.Delay(PollInterval, _context.Time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -115,10 +109,11 @@ internal sealed class PluginHost : IController
             }
 
             // The last flush of a removed plug-in's log can come after the command has deleted its Secrets.
-            return await DeleteOrphansAsync([.. secrets.Where(secret =>
+            var orphans = secrets.Where(secret =>
                 secret.As<Secret>() is { Type: PluginLogSegment.SecretType, Metadata.Labels: { } labels }
-                && labels.TryGetValue(PluginArchive.Label, out var plugin) && !wanted.ContainsKey(plugin))],
-                cancellationToken);
+                && labels.TryGetValue(PluginArchive.Label, out var plugin) && !wanted.ContainsKey(plugin));
+            foreach (var orphan in orphans) await _context.Client.DeleteIfExistsAsync(orphan.Key, cancellationToken);
+            return true;
         }
         catch (Exception problem) when (!cancellationToken.IsCancellationRequested)
         {
@@ -128,23 +123,5 @@ internal sealed class PluginHost : IController
             await Task.Delay(RetryInterval, _context.Time, cancellationToken);
             return false;
         }
-    }
-
-    // Waits first, because `plugin remove` of an earlier release fails if a Secret that it has listed is gone.
-    private async Task<bool> DeleteOrphansAsync(List<ResourceObject> orphans, CancellationToken cancellationToken)
-    {
-        if (orphans.Count > 0
-            && _context.Time.GetElapsedTime(_orphansSeenAt ??= _context.Time.GetTimestamp()) < RetryInterval)
-        {
-            return false;
-        }
-
-        foreach (var orphan in orphans)
-        {
-            await _context.Client.DeleteIfExistsAsync(orphan.Key, cancellationToken);
-        }
-
-        _orphansSeenAt = null;
-        return true;
     }
 }

@@ -84,7 +84,8 @@ internal sealed class PluginInstance
         var account = revision.Declaration is null ? null
             : await PluginGrants.ApplyAsync(
                 _context.Client, name, revision.Declaration, revision.NamespaceRights, cancellationToken);
-        await using var sandbox = account is not null && PluginSandbox.CanSwitchUser
+        if (account is null || !revision.CanRun) throw new UserException(revision.TooOldMessage);
+        await using var sandbox = PluginSandbox.CanSwitchUser
             ? await PluginSandbox.CreateForNewUserAsync(name)
             : await PluginSandbox.CreateAsync(Path.Combine(_options.Directory, name));
         await _archive.UnpackAsync(_context.Client, sandbox.Files, cancellationToken);
@@ -98,20 +99,13 @@ internal sealed class PluginInstance
             WorkingDirectory = sandbox.Files,
         };
         var keysChanged = _options.NextKeyChange();
-        if (account is null)
-        {
-            _options.WriteAdminKubeConfig(kubeconfig);
-        }
-        else
-        {
-            var tokenFile = sandbox.Write("token", _options.IssueToken(account, TokenLifetime));
-            sandbox.Write("kubeconfig", KubeConfigFor(tokenFile));
-            var inherited = PluginEnvironment.Inherited(start.Environment);
-            start.Environment.Clear();
-            foreach (var (variable, value) in inherited) start.Environment[variable] = value;
-            foreach (var (variable, value) in revision.Variables) start.Environment[variable] = value;
-            start.Environment["HOME"] = start.Environment["TMPDIR"] = sandbox.Home;
-        }
+        var tokenFile = sandbox.Write("token", _options.IssueToken(account, TokenLifetime));
+        sandbox.Write("kubeconfig", KubeConfigFor(tokenFile));
+        var inherited = PluginEnvironment.Inherited(start.Environment);
+        start.Environment.Clear();
+        foreach (var (variable, value) in inherited) start.Environment[variable] = value;
+        foreach (var (variable, value) in revision.Variables) start.Environment[variable] = value;
+        start.Environment["HOME"] = start.Environment["TMPDIR"] = sandbox.Home;
 
         var place = $"{sandbox.Description} on {Environment.MachineName}";
         _log.Note($"starting revision {revision.Number} as {place}");
@@ -121,8 +115,7 @@ internal sealed class PluginInstance
             HeapLimitBytes = revision.HeapLimitBytes,
         };
         using var running = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var refreshing = account is null ? RestartAfterAsync(keysChanged, running)
-            : RefreshAsync(sandbox, account, keysChanged, running.Token);
+        var refreshing = RefreshAsync(sandbox, account, keysChanged, running.Token);
         try
         {
             await process.RunAsync(running.Token);
@@ -132,13 +125,6 @@ internal sealed class PluginInstance
             await running.CancelAsync();
             await refreshing;
         }
-    }
-
-    // A plug-in with the administrator's certificate reads it only at its start.
-    private static async Task RestartAfterAsync(Task keysChanged, CancellationTokenSource running)
-    {
-        await keysChanged.WaitAsync(running.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await running.CancelAsync();
     }
 
     // The plug-in reads the token file for each request.

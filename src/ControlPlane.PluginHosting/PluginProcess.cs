@@ -43,7 +43,6 @@ internal sealed class PluginProcess(
     private PluginState _state = new("Starting", time.GetUtcNow());
     private string _lastLine = "";
     private TaskCompletionSource _watching = new();
-    private bool _reportsWatching;
     private bool _isCrashing;
     private long _minute;
     private int _lines;
@@ -185,7 +184,6 @@ internal sealed class PluginProcess(
         if (line.StartsWith(PluginProtocol.StateMark, StringComparison.Ordinal))
         {
             if (EmbeddedJson.Read(line[PluginProtocol.StateMark.Length..]) is not JsonObject metrics) return;
-            _reportsWatching = metrics.ContainsKey("watching");
             if (metrics.Flag("watching") == true) _watching.TrySetResult();
             SetState(state => state with
             {
@@ -201,11 +199,6 @@ internal sealed class PluginProcess(
 
         log.Append(line);
         if (string.IsNullOrWhiteSpace(line)) return;
-
-        // A build of release 0.5 or earlier announces only that it is about to watch.
-        var isAnnouncement = line.StartsWith("watching ", StringComparison.Ordinal)
-            || line.EndsWith("; watching", StringComparison.Ordinal);
-        if (isAnnouncement && !_reportsWatching) _watching.TrySetResult();
         RecordCause(line);
         var minute = time.GetTimestamp() / time.TimestampFrequency / 60;
         if (Interlocked.Exchange(ref _minute, minute) != minute) Interlocked.Exchange(ref _lines, 0);

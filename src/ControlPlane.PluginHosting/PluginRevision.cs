@@ -8,7 +8,7 @@ namespace ControlPlane.PluginHosting;
 /// <param name="Version">A prefix of the hash of all files.</param>
 internal sealed record PluginRevision(string Version, int ChunkCount)
 {
-    /// <summary>Holds the heap limit in bytes. Earlier releases preserve a variable, but not a new field.</summary>
+    /// <summary>Holds the heap limit in bytes.</summary>
     public const string HeapLimitVariable = "CONTROLPLANE_PLUGIN_HEAP_LIMIT";
 
     /// <summary>Holds <see cref="NamespaceRights"/>. Unlike the declaration, it is not the plug-in's output.</summary>
@@ -23,8 +23,18 @@ internal sealed record PluginRevision(string Version, int ChunkCount)
     /// <summary>The time at which it was added, in RFC 3339, or empty if that is unknown.</summary>
     public string Added { get; init; } = "";
 
-    /// <summary>Null if release 0.2 or earlier added it. It then runs as an administrator.</summary>
+    /// <summary>Null if release 0.2 or earlier added it.</summary>
     public PluginDeclaration? Declaration { get; init; }
+
+    /// <summary>
+    /// False for a build of release 0.3 or earlier. It would need an administrator's rights, or delete the children of
+    /// other plug-ins.
+    /// </summary>
+    public bool CanRun => Declaration?.Document.ContainsKey("reconcilers") == true;
+
+    /// <summary>The cause and remedy if it cannot run.</summary>
+    public string TooOldMessage => $"revision {Number} was built by release 0.3 or earlier, and cannot run; "
+        + "build it again with: controlplane plugin add";
 
     /// <summary>The environment variables from <c>plugin add --env</c>, and the two above.</summary>
     public ImmutableSortedDictionary<string, string> Variables { get; init; } =

@@ -37,7 +37,7 @@ internal sealed record PluginState(
     // Keep it short: annotations are shown to users and copied into every cache.
     private const int ErrorLengthMax = 500, LineCountMax = 20;
 
-    /// <summary>The number of the revision that this state describes. 0 under an earlier release.</summary>
+    /// <summary>The number of the revision that this state describes.</summary>
     public long Revision { get; init; }
 
     public StartOutcome Outcome { get; init; }
@@ -54,7 +54,7 @@ internal sealed record PluginState(
     /// <summary>The approximate size of each cache, largest first.</summary>
     public ImmutableArray<string> Caches { get; init; } = [];
 
-    /// <summary>Describes the Unix user and the host of the process. Empty under an earlier release.</summary>
+    /// <summary>Describes the Unix user and the host of the process. Empty if it could not start.</summary>
     public string User { get; init; } = "";
 
     /// <summary>Reads a plug-in's state. Returns null if no leader has written it yet.</summary>

@@ -11,9 +11,6 @@ public interface IKnownObjects
     /// <summary>The annotation that marks the reconciler's children. See <see cref="ChildAnnotations"/>.</summary>
     internal string ChildAnnotation => ChildAnnotations.Anonymous;
 
-    /// <summary>Returns whether this process has removed the child's anonymous annotation before.</summary>
-    internal bool HasAdopted(string uid) => false;
-
     /// <summary>Returns the label selector of a kind's cache, or null if it has all objects.</summary>
     internal string? LabelSelectorOf(ResourceDescriptor resource) => null;
 

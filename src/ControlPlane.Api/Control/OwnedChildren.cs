@@ -100,7 +100,7 @@ internal static class OwnedChildren
         // The completed deletion enqueues the owner, which then recreates the child.
         if (current.At("metadata", "deletionTimestamp") is not null) return null;
         var isAdopted = known.ChildAnnotation != ChildAnnotations.Anonymous
-            && ChildAnnotations.On(current).Contains(ChildAnnotations.Anonymous) && !known.HasAdopted(existing.Uid);
+            && ChildAnnotations.On(current).Contains(ChildAnnotations.Anonymous);
         var merged = Merge(desired, current, child.Resource, known.ChildAnnotation, isAdopted);
         var patch = ThreeWayMerge.Difference(current, merged);
         var version = existing.ResourceVersion.ToString(CultureInfo.InvariantCulture);
@@ -110,7 +110,6 @@ internal static class OwnedChildren
             : new PlanStep.Patch(key, null, PatchKind.Merge, isCurrent ? [] : patch, version)
             {
                 ReplacedUid = !isCurrent && MayReplace(current, merged, child.Resource) ? existing.Uid : null,
-                IsAdoption = isAdopted,
                 Configuration = manager is null ? null : desired,
                 SupersededManagers = superseded,
             };

@@ -420,9 +420,6 @@ public abstract record PlanStep
         /// <summary>The managers whose update entries in <c>managedFields</c> the apply replaces, or null.</summary>
         public IReadOnlyList<string>? SupersededManagers { get; init; }
 
-        /// <summary>Whether <see cref="Body"/> removes <see cref="ChildAnnotations.Anonymous"/>.</summary>
-        internal bool IsAdoption { get; init; }
-
         /// <summary>The status as the plug-in's record saw it, if the patch was computed from that.</summary>
         internal JsonObject? ViewedStatus { get; init; }
     }

@@ -93,7 +93,6 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
         {
             world.FieldManager = Name;
             world.ChildAnnotation = ChildAnnotation;
-            world.Adopted = Executor.Adopted;
             world.Queries = _queries;
             world.Results = await _calls.ResultsOfAsync(item, document, cancellationToken);
             return await ReconcileAsync(key, item, work, world, cancellationToken);

@@ -54,10 +54,8 @@ internal sealed class ServerHost : IAsyncDisposable
         Identity = identity;
         _backups = new ServerBackups(api, opened, settings, log);
         ServerMetrics.AddTo(api, settings, identity, _backups.Configuration, _backups.Directories);
-        // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
         PluginHost NewPluginHost(ControllerContext context) => new(context, new PluginHostOptions(
-            settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor,
-            path => AdminKubeConfig.Write(path, [Url], Identity), () => identity.Changed));
+            settings.DataDirectory, Url, () => identity.AuthorityPem, api.Tokens.IssueFor, () => identity.Changed));
         var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats, Pings = api.Pings };
         SchedulingLoop NewScheduler(ControllerContext context) => new(context)
         {

@@ -31,8 +31,7 @@ internal sealed class KeptChildren(IResourceClient client, Func<string, Task<Res
         foreach (var name in NamesIn(plugin, "owns"))
         {
             var isOwned = current.NamesIn("owns").Contains(name);
-            // A build of release 0.3 or earlier deletes undeclared children, whatever their origin.
-            if (isOwned && (droppedKindsOnly || !AnnotationsOf(plugin).Any())) continue;
+            if (isOwned && droppedKindsOnly) continue;
             if (await find(name) is not { } kind) continue;
             var active = installed.Where(one => one.Current.Declaration?.NamesIn("owns").Contains(name) == true)
                 .SelectMany(AnnotationsOf).ToHashSet();

@@ -23,7 +23,7 @@ internal sealed class PluginActivation(Cluster cluster, Terminal terminal, strin
 
     /// <summary>Names the stored objects that a revision's schemas would harm.</summary>
     /// <exception cref="UserException">There are some, and <paramref name="isForced"/> is false.</exception>
-    public async Task CheckAsync(PluginDeclaration? declaration, bool isForced, CancellationToken cancellationToken)
+    public async Task CheckAsync(PluginDeclaration declaration, bool isForced, CancellationToken cancellationToken)
     {
         var harm = await _schemas.HarmOfAsync(declaration, cancellationToken);
         if (harm.Count == 0) return;
@@ -36,12 +36,9 @@ internal sealed class PluginActivation(Cluster cluster, Terminal terminal, strin
     /// <inheritdoc cref="PluginArchive.ActivateAsync"/>
     public async Task<PluginRevision?> ActivateAsync(PluginRevision revision, CancellationToken cancellationToken)
     {
-        // Only a revision that runs is known to have installed its schemas.
         var head = await PluginArchive.FindHeadAsync(cluster.Client, name, cancellationToken);
-        var isRunning = head is not null && PluginState.Of(head) is { State: "Running" };
-        var installed = isRunning ? await _schemas.ReadAsync(cancellationToken) : null;
         var activated = await PluginArchive.ActivateAsync(
-            cluster.Client, name, revision, cancellationToken, installed, isTrial: waits);
+            cluster.Client, name, revision, cancellationToken, isTrial: waits);
         if (waits) _trial = TrialOf(head is null ? null : PluginArchive.Of(head), activated);
         if (activated is not null
             && await PluginLookup.FindAsync(cluster, name, cancellationToken) is { } archive

@@ -291,14 +291,19 @@ internal static class PluginCommand
                         + $" {string.Join(", ", stored.Select(revision => revision.Number))}")
                 : stored.ElementAtOrDefault(1) ?? throw new UserException(
                     $"{archive.Name} has no earlier revision; stop it with: controlplane plugin remove {archive.Name}");
+            if (target is not { CanRun: true, Declaration: { } declaration })
+            {
+                throw new UserException(target.TooOldMessage);
+            }
+
             var activation = new PluginActivation(cluster, terminal, archive.Name, parsed.GetValue(wait));
             if (target.Version != archive.Current.Version)
             {
-                await activation.CheckAsync(target.Declaration, parsed.GetValue(force), cancellationToken);
+                await activation.CheckAsync(declaration, parsed.GetValue(force), cancellationToken);
             }
 
             var activated = await activation.ActivateAsync(target, cancellationToken);
-            PluginDescription.PrintRights(terminal.Out, archive.Name, target.Declaration, target.NamespaceRights);
+            PluginDescription.PrintRights(terminal.Out, archive.Name, declaration, target.NamespaceRights);
             terminal.Out.WriteLine(activated is null ? $"{archive.Name} already runs revision {target.Number}"
                 : $"{archive.Name} rolled back to revision {target.Number}, which is now revision {activated.Number}");
             await activation.WaitAsync(cancellationToken);
@@ -352,7 +357,7 @@ internal static class PluginCommand
                 throw PluginLookup.NotFound(pluginName);
             }
 
-            // The leader does this too, unless it runs an earlier release.
+            // The leader does this too, but the rights must be gone when this command returns.
             await PluginGrants.DeleteAsync(cluster.Client, pluginName, cancellationToken);
             terminal.Out.WriteLine($"{pluginName} removed");
             if (archive?.Current.Declaration is not { } declaration) return ExitCode.Success;

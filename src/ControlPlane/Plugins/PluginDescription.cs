@@ -47,8 +47,12 @@ internal static class PluginDescription
         // Only the names, because values may be credentials.
         Field("Environment", string.Join(", ", current.VariableNames));
         output.WriteLine();
-        PrintRights(output, archive.Name, current.Declaration, current.NamespaceRights);
-        output.WriteLine();
+        if (current.Declaration is { } declaration)
+        {
+            PrintRights(output, archive.Name, declaration, current.NamespaceRights);
+            output.WriteLine();
+        }
+
         new TablePrinter(output).Print(
         [
             ["REVISION", "BUILD", "ADDED"],
@@ -56,7 +60,7 @@ internal static class PluginDescription
             [
                 revision.Number == current.Number ? $"{revision.Number} (current)" : $"{revision.Number}",
                 revision.Version,
-                revision.Declaration is null ? "by an earlier release" : revision.Added,
+                revision.CanRun ? revision.Added : "too old to run",
             ]),
         ]);
 
@@ -72,7 +76,7 @@ internal static class PluginDescription
         }
     }
 
-    /// <summary>Has the fields of <c>plugin list</c>, and the details. Null rights are an administrator's.</summary>
+    /// <summary>Has the fields of <c>plugin list</c>, and the details.</summary>
     public static JsonObject ToJson(PluginArchive archive, PluginState? state, List<string> keptChildren)
     {
         var current = archive.Current;
@@ -114,17 +118,9 @@ internal static class PluginDescription
         return document;
     }
 
-    /// <param name="declaration">Null for a revision that an earlier release added.</param>
     public static void PrintRights(
-        TerminalWriter output, string plugin, PluginDeclaration? declaration, NamespaceRights rights)
+        TerminalWriter output, string plugin, PluginDeclaration declaration, NamespaceRights rights)
     {
-        if (declaration is null)
-        {
-            output.WriteLine("It runs with administrator rights, because an earlier release added it. To limit them,"
-                + " add it again with: controlplane plugin add");
-            return;
-        }
-
         var account = PluginGrants.KeyOf(ServiceAccount.Resource, plugin);
         output.WriteLine($"Rights of its ServiceAccount {account.Namespace}/{account.Name}, in all namespaces:");
         PrintRules(output, declaration.RulesFor(plugin));

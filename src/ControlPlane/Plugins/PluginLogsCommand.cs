@@ -46,8 +46,7 @@ internal static class PluginLogsCommand
             }
             else if (lines.Length == 0)
             {
-                terminal.Error.WriteLine("no output is stored: the plug-in has not started, or the leader runs an"
-                    + " earlier release, which writes it only to its own log");
+                terminal.Error.WriteLine("no output is stored: the plug-in has not started");
             }
 
             return ExitCode.Success;

@@ -13,33 +13,24 @@ namespace ControlPlane.Plugins;
 internal sealed class PluginSchemas(IResourceClient client, string plugin)
 {
     /// <summary>Returns one line per stored object that the revision's schemas would harm.</summary>
-    /// <param name="declaration">Null if the revision has none, in which case it may change any of the CRDs.</param>
-    public async Task<List<string>> HarmOfAsync(PluginDeclaration? declaration, CancellationToken cancellationToken)
+    public async Task<List<string>> HarmOfAsync(PluginDeclaration declaration, CancellationToken cancellationToken)
     {
         var lines = new List<string>();
         foreach (var definition in await InstalledAsync(cancellationToken))
         {
-            var document = definition.ToDocument();
-            if (declaration?.NamesIn("defines").Contains(definition.Name) == false) continue;
-            var before = SchemaChange.SchemaOf(document);
-            var after = declaration?.Schemas.Object(definition.Name);
+            if (declaration.Schemas.Object(definition.Name) is not { } after) continue;
+            var before = SchemaChange.SchemaOf(definition.ToDocument());
             if (JsonNode.DeepEquals(before, after)) continue;
-            var change = after is null ? null : new SchemaChange(before, after);
+            var change = new SchemaChange(before, after);
             foreach (var item in await ObjectsOfAsync(definition, cancellationToken))
             {
-                var harm = change?.HarmTo(item.ToDocument())
-                    ?? ["cannot be checked, because an earlier release added the revision without its schema"];
+                var harm = change.HarmTo(item.ToDocument());
                 if (harm.Count > 0) lines.Add($"{PluginObjects.LabelOf(item)}: {string.Join("; ", harm)}");
             }
         }
 
         return lines;
     }
-
-    /// <summary>Returns the schemas that are installed, in the form of a declaration's.</summary>
-    public async Task<JsonObject> ReadAsync(CancellationToken cancellationToken) => new(
-        from definition in await InstalledAsync(cancellationToken)
-        select KeyValuePair.Create(definition.Name, (JsonNode?)SchemaChange.SchemaOf(definition.ToDocument())));
 
     // A plug-in changes only the definitions that are marked as its own.
     private async Task<IEnumerable<ResourceObject>> InstalledAsync(CancellationToken cancellationToken)

@@ -61,7 +61,6 @@ internal sealed class PluginStartWaiter(Cluster cluster, Terminal terminal, stri
         Warn(state switch
         {
             null => $"no leader has started revision {number} yet",
-            { Revision: 0 } => "the leader runs an earlier release, which neither confirms nor reverts a revision",
             { LastError.Length: > 0 } => $"revision {number} is not ready yet: {state.LastError}",
             _ => $"revision {number} is not ready yet",
         });
@@ -82,15 +81,14 @@ internal sealed class PluginStartWaiter(Cluster cluster, Terminal terminal, stri
             var (archive, state) = await PluginLookup.GetAsync(cluster, name, stop);
 
             // The previous revision can report once more while it is being stopped.
-            var isStale = state is { Revision: > 0 } && state.Revision != number;
-            return (archive, isStale ? null : state);
+            return (archive, state?.Revision == number ? state : null);
         }
 
         bool IsDecided((PluginArchive Archive, PluginState? State) seen)
         {
             if (seen.Archive.Current.Number != number) return true;
             if (seen.State is not { } state) return false;
-            if (state.Revision == 0 || state.Outcome != StartOutcome.Pending) return true;
+            if (state.Outcome != StartOutcome.Pending) return true;
             if (state.LastError.Length == 0) return false;
             firstErrorAt ??= time.GetTimestamp();
             return time.GetElapsedTime(firstErrorAt.Value) > BlockedTime;

@@ -5,7 +5,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Extending;
 
-/// <summary>Replaces plug-ins that have objects and children, also with builds of release 0.3.</summary>
+/// <summary>Replaces plug-ins that have objects and children, also with builds of the previous release.</summary>
 [Trait("Suite", "Long")]
 [Trait("Part", "plugins")]
 public sealed class PluginUpgradeTests : IDisposable
@@ -24,8 +24,8 @@ public sealed class PluginUpgradeTests : IDisposable
     [SlowFact]
     public async Task Plugins_of_two_releases_keep_each_others_children_through_upgrade_rollback_and_election()
     {
-        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_cc3501df");
-        Assert.SkipWhen(released is null, "RELEASE_BINARY_cc3501df is not set; run .ci/long plugins");
+        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_a4004e55");
+        Assert.SkipWhen(released is null, "RELEASE_BINARY_a4004e55 is not set; run .ci/long plugins");
         await using var servers = await ServerGroup.StartAsync(_scratch, 3);
         var leader = await servers.LeaderAsync();
         _kubeconfig = servers.KubeConfig((leader + 1) % 3);
@@ -36,9 +36,6 @@ public sealed class PluginUpgradeTests : IDisposable
         var round = 0;
         await ReconciledAsync("first", "first");
         var uids = await UidsAsync();
-        Assert.Matches(
-            @"Kept children: +configmap/storage -n default: declared by a build of release 0\.3",
-            await RunAsync("plugin", "describe", "settings"));
 
         Succeeded(await AddAsync(Current, "settings", [("first", "second")]));
         await KeptAsync("first", "second");
@@ -95,22 +92,22 @@ public sealed class PluginUpgradeTests : IDisposable
     }
 
     [SlowFact]
-    public async Task Plugins_of_two_releases_that_declare_the_same_child_stop_writing_it()
+    public async Task A_build_without_a_declaration_does_not_start_until_it_is_added_again()
     {
-        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_cc3501df");
-        Assert.SkipWhen(released is null, "RELEASE_BINARY_cc3501df is not set; run .ci/long plugins");
         await using var servers = await ServerGroup.StartAsync(_scratch, 1);
         _kubeconfig = servers.KubeConfig(0);
         using var cluster = new JsonCluster(_kubeconfig);
-        Succeeded(await AddAsync(released, "storage", []));
-        Succeeded(await AddAsync(
-            Current, "settings", [("{name: settings}", "{name: storage}"), ("HasClaim = true", "HasClaim = false")]));
-        await CreateAppAsync(cluster, "{round: r0}");
+        await cluster.CreateAsync("/api/v1/namespaces/kube-system/secrets", """
+            metadata: {name: plugin.storage, labels: {controlplane.dev/plugin: storage}}
+            type: controlplane.dev/plugin
+            stringData: {version: abc, pieces: "1"}
+            """);
+        const string Cause = "revision 1 was built by release 0.3 or earlier, and cannot run";
+        await Eventually.BecomesAsync(() => RunAsync("plugin", "describe", "storage"), text => text.Contains(Cause));
+        await Eventually.BecomesAsync(() => TryAsync(Current, "status"), status => status.Output.Contains(Cause));
 
-        // Neither build writes a child that has its annotation and its fields.
-        await cluster.UntilAsync($"{Core}/configmaps/storage", child =>
-            child.Object("metadata", "annotations") is { Count: 2 } annotations
-            && annotations.ContainsKey("controlplane.dev/owned-fields"));
+        Assert.Contains("storage runs revision 2", Succeeded(await AddAsync(Current, "storage", [])).Output);
+        Assert.Contains(Cause, (await TryAsync(Current, "plugin", "rollback", "storage")).Error);
     }
 
     [SlowFact]

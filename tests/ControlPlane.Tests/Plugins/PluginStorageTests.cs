@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Secrets;
@@ -48,27 +47,22 @@ public sealed class PluginStorageTests(ServerFixture server) : IClassFixture<Ser
         using var scratch = new Scratch();
         await archive.UnpackAsync(Client, scratch["files"], default);
         Assert.Equal("b", File.ReadAllText(scratch["files/x.dll"]));
-
-        // Servers of release 0.2 read only these two fields.
-        var data = (await Client.GetAsync(archive.Head, default)).As<Secret>().Data!;
-        Assert.Equal(
-            (archive.Current.Version, "1"),
-            (Encoding.UTF8.GetString(data["version"]), Encoding.UTF8.GetString(data["pieces"])));
     }
 
     [Fact]
-    public async Task A_plugin_of_an_earlier_release_has_no_declaration_until_it_is_added_again()
+    public async Task A_plugin_without_a_declaration_cannot_run_until_it_is_added_again()
     {
         await CreateHeadAsync("old", new() { ["version"] = "abc"u8.ToArray(), ["pieces"] = "2"u8.ToArray() });
         Assert.Null((await ReadAsync("old")).Current.Declaration);
-        await AddAsync("old", "new");
+        await AddAsync("old", "new", isTrial: true);
+        Assert.Null((await ReadAsync("old")).Fallback);
         Assert.Equal(
             [(2, true), (1, false)],
-            (await ReadAsync("old")).Revisions.Select(one => ((int)one.Number, one.Declaration is not null)));
+            (await ReadAsync("old")).Revisions.Select(one => ((int)one.Number, one.CanRun)));
     }
 
     [Fact]
-    public async Task A_corrupt_list_of_revisions_does_not_grant_administrator_rights()
+    public async Task A_corrupt_list_of_revisions_is_not_read_as_the_first_format()
     {
         await CreateHeadAsync("corrupt", new()
         {
@@ -118,9 +112,9 @@ public sealed class PluginStorageTests(ServerFixture server) : IClassFixture<Ser
         using var scratch = new Scratch();
         File.WriteAllText(scratch["x.dll"], content);
         var uploaded = await PluginArchive.UploadAsync(Client, name, scratch.DirectoryPath, default);
+        var declaration = new PluginDeclaration(new JsonObject { ["reconcilers"] = new JsonArray() });
         return await PluginArchive.ActivateAsync(
-            Client, name, uploaded with { Declaration = new(new JsonObject()), Added = content }, default,
-            isTrial: isTrial);
+            Client, name, uploaded with { Declaration = declaration, Added = content }, default, isTrial);
     }
 
     private Task CreateHeadAsync(string name, Dictionary<string, byte[]> data) => Client.CreateAsync(

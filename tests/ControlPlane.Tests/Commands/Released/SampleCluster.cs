@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Net;
+using System.Text.Json.Nodes;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Commands;
@@ -98,7 +99,8 @@ internal sealed class SampleCluster(bool usesBinary) : IAsyncDisposable
         var client = new HttpResourceClient(connection);
         var stop = TestContext.Current.CancellationToken;
         var revision = await PluginArchive.UploadAsync(client, "notes", Path.Combine(Repository.Root, Samples), stop);
-        await PluginArchive.ActivateAsync(client, "notes", revision, stop);
+        var declaration = new PluginDeclaration(new JsonObject { ["reconcilers"] = new JsonArray() });
+        await PluginArchive.ActivateAsync(client, "notes", revision with { Declaration = declaration }, stop);
         await WaitAsync("plugin describe notes", "Last error");
 
         // The leader can store the state one round before the log.

@@ -59,31 +59,6 @@ public sealed class ChildOriginTests : IAsyncDisposable
         await UntilAsync("uncertain:anonymous");
     }
 
-    [Fact]
-    public async Task A_child_that_an_earlier_build_still_declares_is_adopted_only_once_by_each_process()
-    {
-        var site = _rig.Create("site", """{"a":"both"}""");
-        await _rig.StartAllAsync(Declaring("a"));
-        await UntilAsync("both:a.c");
-        ApplyAsEarlierBuild();
-        await UntilAsync("both:a.c");
-        ApplyAsEarlierBuild();
-        await UntilAsync("both:a.c+anonymous");
-
-        var version = _rig.Api.All(Secret.Resource, "ns").Single().ResourceVersion;
-        _rig.Api.Patch(site.Key, Parse("""{"data":{"a":"both later"}}"""));
-        await UntilAsync("both:a.c+anonymous later:a.c");
-        Assert.Equal(version, _rig.Api.All(Secret.Resource, "ns").First().ResourceVersion);
-
-        // The earlier build may have been replaced meanwhile.
-        await _rig.StartAllAsync(Declaring("a"));
-        await UntilAsync("both:a.c later:a.c");
-
-        void ApplyAsEarlierBuild() => _rig.Api.Patch(new(Secret.Resource, "ns", "both"), Parse($$"""
-            {"metadata":{"annotations":{"{{ChildAnnotations.Anonymous}}":"{}","{{ChildAnnotations.Of("a.c")}}":null} } }
-            """));
-    }
-
     [Theory]
     [InlineData("first", false)]
     [InlineData("second", true)]
