@@ -28,7 +28,7 @@ public sealed class Mischiefs : IReconciler<Mischief>
 
     public string Key { get; } = File.ReadAllText(Environment.GetEnvironmentVariable("KEY_FILE") ?? "/dev/null");
 
-    public static Interest Interest => Interest.In<Mischief>().AndOwned<ConfigMap>();
+    public static Interest Interest => Interest.For<Mischief>().Owns<ConfigMap>();
 
     public Plan Reconcile(Mischief mischief, World world)
     {
@@ -45,7 +45,7 @@ public sealed class Mischiefs : IReconciler<Mischief>
             case Deed.Leak:
                 while (true) Kept.Add(new byte[1 << 20]);
             case Deed.Overflow:
-                return new Plan().ReconcileAgain(TimeSpan.FromSeconds(Depth(1)));
+                return new Plan().RequeueAfter(TimeSpan.FromSeconds(Depth(1)));
             case Deed.Flood:
                 var count = (mischief.Status?.Count ?? 0) + 1;
                 return new Plan().SetStatus(mischief, mischief with { Status = new(count) });
