@@ -1,13 +1,19 @@
+using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
+using ControlPlane.Platform;
 
 namespace ControlPlane.Conformance.Operations;
 
@@ -18,23 +24,29 @@ public sealed class ReleaseDataTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public static TheoryData<string> Releases() =>
-    [
-        .. Directory.GetFiles(Path.Combine(AppContext.BaseDirectory, "releases"), "*.tar.gz").Order()
-            .Select(path => new TheoryDataRow<string>(Path.GetFileName(path)) { Explicit = true }),
-    ];
+    private static string Recordings => Path.Combine(Repository.Root, "tests/releases");
+
+    public static TheoryData<string> Releases() => RecordingsNamed("*.tar.*");
+
+    /// <summary>The recordings from 0.7 on, which also have volumes, backups and a plug-in.</summary>
+    public static TheoryData<string> ReleasesWithContents() => RecordingsNamed("*.tar.xz");
 
     [Theory]
     [MemberData(nameof(Releases))]
     public async Task Server_and_agent_open_their_directories_and_replace_nothing(string release)
     {
         using var scratch = await ExtractAsync(release);
+        var recorded = await ReadSnapshotAsync(scratch);
         await using var server = await StartServerAsync(scratch, "server");
         using var connection = new ApiConnection(KubeConfig.Load(scratch["server/kubeconfig"]).Resolve());
         var client = new HttpResourceClient(connection);
-        var objects = await RequireObjectsAsync(scratch, connection);
+        var objects = await RequireUpgradedAsync(recorded, connection);
+        await RequireImagesAsync(recorded, connection);
 
-        foreach (var item in objects) await WriteBackAsync(client, item.Key);
+        // Only a push writes an ImageTag, and the leader undoes the interrupted release at any moment.
+        var writable = objects.Where(
+            item => item.Resource.Kind.Kind != "ImageTag" && !item.Name.StartsWith("blog", StringComparison.Ordinal));
+        foreach (var item in writable) await WriteBackAsync(client, item.Key);
 
         // Once a controller has observed a change outside the template, it has also decided against a rollout.
         var workloads = objects.FindAll(
@@ -50,11 +62,11 @@ public sealed class ReleaseDataTests
         foreach (var kind in objects.Where(item => item.Namespace == "release").GroupBy(item => item.Resource))
         {
             var now = await client.ListAsync(kind.Key, new ListQuery("release"), Token);
-            var recorded = kind.Select(item => item.Name).Order().ToList();
+            var before = kind.Select(item => item.Name).Order().ToList();
             var names = now.Items.Select(item => item.Name).Order();
             // Scheduled backups are overdue in old data, so new ones appear within seconds.
             var isScheduled = kind.Key.Kind.Kind == "VolumeBackup";
-            Assert.Equal(recorded, isScheduled ? names.Where(recorded.Contains) : names);
+            Assert.Equal(before, isScheduled ? names.Where(before.Contains) : names);
         }
 
         await using var agent = BinaryProcess.Start(
@@ -89,22 +101,68 @@ public sealed class ReleaseDataTests
     public async Task A_snapshot_restores_with_every_object(string release)
     {
         using var scratch = await ExtractAsync(release);
-        var restore = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
-            ["snapshot", "restore", "backup.snap", "--data", "restored", "--name", "s1",
-                "--initial-cluster", $"s1=127.0.0.1:{Scratch.FreePorts(1)[0]}"]);
-        Assert.True(restore.ExitCode == 0, restore.ToString());
+        var recorded = await ReadSnapshotAsync(scratch);
+        await RestoreAsync(scratch, "snapshot", "restore", "backup.snap");
         await using var server = await StartServerAsync(scratch, "restored");
         using var connection = new ApiConnection(KubeConfig.Load(scratch["restored/kubeconfig"]).Resolve());
-        Assert.InRange((await RequireObjectsAsync(scratch, connection)).Count, 30, 1000);
+        await RequireUpgradedAsync(recorded, connection);
     }
+
+    [Theory]
+    [MemberData(nameof(ReleasesWithContents))]
+    public async Task A_cluster_backup_restores_with_every_object_and_image(string release)
+    {
+        using var scratch = await ExtractAsync(release);
+        var backup = Directory.GetFiles(scratch["backups"], "controlplane-*.age").Max(StringComparer.Ordinal)!;
+        await RequireSuccessAsync(scratch, "bash", "-o", "pipefail", "-c",
+            $"age -d -i backup.key '{backup}' | tar -xzO --wildcards 'snapshot/*' >opened.snap");
+        var recorded = new RecordedObjects(scratch["opened.snap"], scratch["encryption.keys"]);
+        Assert.Contains(recorded.Documents, one => one.Text("metadata", "name") == "shop-env");
+
+        // The backup must have the key and the images itself.
+        File.Delete(scratch["encryption.keys"]);
+        await RestoreAsync(scratch, "backup", "restore", backup, "--identity", "backup.key");
+        await using var server = await StartServerAsync(scratch, "restored");
+        using var connection = new ApiConnection(KubeConfig.Load(scratch["restored/kubeconfig"]).Resolve());
+        await RequireUpgradedAsync(recorded, connection);
+        await RequireImagesAsync(recorded, connection);
+    }
+
+    [Theory]
+    [MemberData(nameof(ReleasesWithContents))]
+    public async Task Apps_databases_and_the_plugin_run_on_their_data_and_on_its_backups(string release)
+    {
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "needs root");
+        Assert.SkipUnless(Directory.Exists(Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_PATRONI")),
+            "needs CONTROLPLANE_TEST_PATRONI, from .ci/patroni-image");
+        using var scratch = new Scratch();
+        await RequireSuccessAsync(scratch,
+            Path.Combine(Recordings, "read-contents"), BinaryProcess.BinaryPath, Path.Combine(Recordings, release));
+    }
+
+    private static TheoryData<string> RecordingsNamed(string pattern) =>
+    [
+        .. Directory.GetFiles(Recordings, pattern).Order()
+            .Select(path => new TheoryDataRow<string>(Path.GetFileName(path)) { Explicit = true }),
+    ];
 
     private static async Task<Scratch> ExtractAsync(string release)
     {
         var scratch = new Scratch();
-        var tar = await BinaryProcess.RunAsync("tar", scratch.DirectoryPath, null,
-            ["--no-same-owner", "-xzf", Path.Combine(AppContext.BaseDirectory, "releases", release)]);
-        Assert.True(tar.ExitCode == 0, tar.ToString());
+        await RequireSuccessAsync(
+            scratch, "tar", "--no-same-owner", "--exclude=store-1", "-xf", Path.Combine(Recordings, release));
         return scratch;
+    }
+
+    private static Task RestoreAsync(Scratch scratch, params string[] command) => RequireSuccessAsync(
+        scratch, BinaryProcess.BinaryPath,
+        [.. command, "--data", "restored", "--name", "s1",
+            "--initial-cluster", $"s1=127.0.0.1:{Scratch.FreePorts(1)[0]}"]);
+
+    private static async Task RequireSuccessAsync(Scratch scratch, string program, params string[] arguments)
+    {
+        var finished = await BinaryProcess.RunAsync(program, scratch.DirectoryPath, null, arguments);
+        Assert.True(finished.ExitCode == 0, finished.ToString());
     }
 
     private static async Task<BinaryProcess> StartServerAsync(Scratch scratch, string data)
@@ -119,25 +177,53 @@ public sealed class ReleaseDataTests
     private static Task<Finished> RunAsync(Scratch scratch, params string[] command) => BinaryProcess.RunAsync(
         BinaryProcess.BinaryPath, scratch.DirectoryPath, null, [.. command, "--kubeconfig", "server/kubeconfig"]);
 
-    /// <summary>Reads each object that the release listed and compares its UID.</summary>
-    private static async Task<List<ResourceObject>> RequireObjectsAsync(Scratch scratch, ApiConnection connection)
+    /// <summary>Reads the snapshot, and checks it against the objects that the release has listed.</summary>
+    private static async Task<RecordedObjects> ReadSnapshotAsync(Scratch scratch)
     {
+        var recorded = new RecordedObjects(scratch["backup.snap"], scratch["encryption.keys"]);
+        var listing = JsonNode.Parse(await File.ReadAllTextAsync(scratch["objects.json"], Token))!.AsArray();
+        var listed = listing.Where(one => one.Text("kind") != "Event").Select(one => one.Text("uid")).ToList();
+        Assert.NotEmpty(listed);
+        Assert.Empty(listed.Except(recorded.Documents.Select(one => one.Text("metadata", "uid"))));
+        return recorded;
+    }
+
+    /// <summary>Lets the server finish its upgrade, and then compares its objects with the recorded ones.</summary>
+    private static async Task<List<ResourceObject>> RequireUpgradedAsync(
+        RecordedObjects recorded, ApiConnection connection)
+    {
+        // No agent runs, so report their upgrade for them.
         var client = new HttpResourceClient(connection);
-        var discovery = new ResourceDiscovery(connection);
-        var objects = new List<ResourceObject>();
-        foreach (var listed in JsonNode.Parse(await File.ReadAllTextAsync(scratch["objects.json"]))!.AsArray())
+        var upgraded = JsonNode.Parse($$"""{"status": {"nodeInfo": {"kubeletVersion": "v{{Product.Version}}"} } }""")!;
+        foreach (var node in (await client.ListAsync(Node.Resource, ListQuery.All, Token)).Items)
         {
-            var kind = GroupVersionKind.From(listed.Text("apiVersion"), listed.Text("kind"));
-            var resource = await discovery.FindAsync(kind, Token);
-            Assert.True(resource is not null, $"{kind} is no longer served");
-            // Controllers delete these by age, as soon as the server starts on old data.
-            if (kind.Kind is "Event" or "CertificateSigningRequest") continue;
-            var item = await client.GetAsync(new(resource, listed.TextOrNull("namespace"), listed.Text("name")), Token);
-            Assert.Equal((item.Name, listed.Text("uid")), (item.Name, item.Uid));
-            objects.Add(item);
+            await client.MergePatchAsync(node.Key, upgraded.AsObject(), Token, "status");
         }
 
-        return objects;
+        // The controllers run once a new namespace has its ServiceAccount.
+        await client.CreateAsync(Namespace.Resource, null,
+            """{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"opened"}}"""u8.ToArray(),
+            WriteQuery.Default, Token);
+        var account = new ResourceKey(ServiceAccount.Resource, "opened", "default");
+        await Eventually.BecomesAsync(() => client.FindAsync(account, Token), found => found is not null);
+
+        return await recorded.RequireServedAsync(connection, Token);
+    }
+
+    /// <summary>Pulls every blob of every recorded image. Releases before 0.5 have recorded none.</summary>
+    private static async Task RequireImagesAsync(RecordedObjects recorded, ApiConnection connection)
+    {
+        foreach (var image in recorded.Documents.Where(one => one.Text("kind") == "ImageTag"))
+        {
+            var repository = $"/v2/{image.Text("metadata", "namespace")}/{image.Text("spec", "repository")}";
+            foreach (var digest in image.Texts("spec", "blobs"))
+            {
+                var route = digest == image.Text("spec", "digest") ? "manifests" : "blobs";
+                var blob = await connection.FetchAsync(
+                    HttpMethod.Get, $"{repository}/{route}/{digest}", cancellationToken: Token);
+                Assert.Equal(digest, $"sha256:{Convert.ToHexStringLower(SHA256.HashData(blob))}");
+            }
+        }
     }
 
     /// <summary>Fetches the results that <c>tests/releases/write-results</c> has left on the node.</summary>

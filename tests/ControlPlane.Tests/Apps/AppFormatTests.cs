@@ -25,6 +25,8 @@ public sealed class AppFormatOf05Tests() : AppFormatTests("3dc7477c", hasShortDr
 
 public sealed class AppFormatOf06Tests() : AppFormatTests("c775efbc", hasShortDrain: false);
 
+public sealed class AppFormatOf07Tests() : AppFormatTests("a4004e55", hasShortDrain: false);
+
 /// <summary>Compares today's formats with what <c>tests/releases/write-apps</c> has recorded of a release.</summary>
 public abstract class AppFormatTests(string commit, bool hasShortDrain)
 {
