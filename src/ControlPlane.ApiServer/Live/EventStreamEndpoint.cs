@@ -82,7 +82,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
 
     private static LiveRequest RequestOf(HttpRequest request)
     {
-        foreach (var key in request.Query.Keys) HubArgument<LiveRequest>.Resolve(key);
+        HubArgument<LiveRequest>.RequireKnown(request.Query);
         var lastSeen = request.Headers["Last-Event-ID"].ToString();
         return new()
         {

@@ -4,6 +4,7 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Live;
 
@@ -13,37 +14,27 @@ namespace ControlPlane.ApiServer.Live;
 /// </summary>
 internal sealed class HubArgument<T> where T : class
 {
-    // One edit away from "namespace", but no typo: clients pass a resource's entry in discovery as the request.
-    private const string DiscoveryKey = "namespaced";
-
     [JsonExtensionData]
     public Dictionary<string, JsonElement>? Values { get; set; }
 
     private static JsonTypeInfo<T> Metadata => (JsonTypeInfo<T>)HubJson.Default.GetTypeInfo(typeof(T))!;
 
-    /// <summary>Returns the request's own spelling of a key, or null for an unrelated key, which is ignored.</summary>
-    /// <exception cref="ApiException">400 if it is a misspelling, since ignoring it would drop a filter.</exception>
-    public static string? Resolve(string key)
+    /// <summary>Checks the parameters of a route that takes the request as its query.</summary>
+    /// <exception cref="ApiException">400 for an unknown key.</exception>
+    public static void RequireKnown(IQueryCollection query)
     {
-        const StringComparison AnyCase = StringComparison.OrdinalIgnoreCase;
-        var known = Metadata.Properties.Select(property => property.Name).ToList();
-        if (known.Find(name => name.Equals(key, AnyCase)) is { } exact) return exact;
-
-        // A key that is much longer or shorter, such as "source" or "containerId", is another word.
-        var hint = Hints.DidYouMean(key, known.Where(name => Math.Abs(name.Length - key.Length) <= 1));
-        if (hint.Length == 0 || key.Equals(DiscoveryKey, AnyCase)) return null;
-        throw ApiErrors.BadRequest(
-            $"unknown field \"{Excerpt.Of(key, 60)}\": the fields are {string.Join(", ", known)}{hint}");
+        var keys = query.Keys.Where(key => !key.Equals("access_token", StringComparison.OrdinalIgnoreCase));
+        foreach (var key in keys) Resolve(key);
     }
 
-    /// <exception cref="ApiException">400 for a misspelled key, or a value of the wrong type.</exception>
+    /// <exception cref="ApiException">400 for an unknown key, or a value of the wrong type.</exception>
     public T Bind()
     {
         var document = new JsonObject();
         foreach (var (key, value) in Values ?? [])
         {
             if (value.ValueKind is JsonValueKind.Null or JsonValueKind.Undefined) continue;
-            if (Resolve(key) is { } name) document[name] = JsonNode.Parse(value.GetRawText());
+            document[Resolve(key)] = JsonNode.Parse(value.GetRawText());
         }
 
         try
@@ -56,6 +47,15 @@ internal sealed class HubArgument<T> where T : class
             var value = Excerpt.Of(Fields.Show(document[property.Name]), 60);
             throw ApiErrors.BadRequest($"{property.Name}: {value} is invalid; send {Describe(property.PropertyType)}");
         }
+    }
+
+    // Returns the request's own spelling of a key. Ignoring an unknown one could drop a filter, and stream everything.
+    private static string Resolve(string key)
+    {
+        var known = Metadata.Properties.Select(property => property.Name).ToList();
+        if (known.Find(name => name.Equals(key, StringComparison.OrdinalIgnoreCase)) is { } exact) return exact;
+        throw ApiErrors.BadRequest($"unknown field \"{Excerpt.Of(key, 60)}\": the fields are "
+            + $"{string.Join(", ", known)}{Hints.DidYouMean(key, known)}");
     }
 
     private static string Describe(Type type)

@@ -25,7 +25,7 @@ internal sealed class LiveProblems(LiveContext context, AccessGuard guard)
     public static async Task ServeAsync(LiveContext context, HttpContext http)
     {
         http.Request.RequireGet();
-        foreach (var key in http.Request.Query.Keys) HubArgument<ProblemRequest>.Resolve(key);
+        HubArgument<ProblemRequest>.RequireKnown(http.Request.Query);
         var request = new ProblemRequest
         {
             Kind = http.Request.Text("kind"),

@@ -115,7 +115,8 @@ public sealed class RouteCoverageTests(ServerFixture server) : IClassFixture<Ser
         foreach (var method in methods)
         {
             var name = method.Name is "Logs" or "Problems" ? "x" : null;
-            var request = new { kind = "Pod", @namespace = "default", name };
+            var kind = method.Name is "Scheduling" ? null : "Pod";
+            var request = new { kind, @namespace = "default", name };
             var error = await Assert.ThrowsAsync<HubException>(
                 () => hub.StreamAsync<object>(method.Name, request).FirstAsync().AsTask());
             Assert.Contains("is forbidden: User \"nobody\" cannot", error.Message);

@@ -98,30 +98,28 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
     [InlineData("snapshot", "no", "BadRequest: snapshot: \"no\" is invalid; send true or false")]
     [InlineData("resourceVersion", true, "BadRequest: resourceVersion: true is invalid; send a string")]
     [InlineData("Namespace", "a", null)]
-    [InlineData("clientId", 7, null)]
-    [InlineData("version", "v1", null)]
-    [InlineData("name", "a", null)]
-    [InlineData("namespaced", true, null)]
-    [InlineData("ns", "a", null)]
-    [InlineData("label", "a", null)]
-    [InlineData("resourceVersionMatch", "Exact", null)]
-    [InlineData("source", "panel", null)]
-    [InlineData("snapshotId", 7, null)]
-    public async Task A_misspelled_field_and_a_wrong_type_are_reported(string key, object value, string? message)
+    [InlineData("labels", "a=b", "BadRequest: unknown field \"labels\"")]
+    [InlineData("name", "a", "BadRequest: unknown field \"name\"")]
+    [InlineData("ns", "a", "BadRequest: unknown field \"ns\"")]
+    [InlineData("name", null, null)]
+    public async Task An_unknown_field_and_a_wrong_type_are_rejected(string key, object? value, string? message)
     {
         foreach (var isMessagePack in (bool[])[false, true])
         {
             await using var connection = await ConnectAsync(ServerFixture.AdminToken, isMessagePack);
-            var request = new Dictionary<string, object> { ["kind"] = "Pod", [key] = value };
+            var request = new Dictionary<string, object?> { ["kind"] = "Pod", [key] = value };
             var rejection = await Record.ExceptionAsync(() => FirstAsync(connection, request));
             if (message is null) Assert.Null(rejection);
             else Assert.Contains(message, rejection?.Message);
         }
     }
 
-    [Fact]
-    public async Task The_event_stream_reports_a_misspelled_parameter() =>
-        Assert.Equal(400, (await server.SendAsync("GET", "/hubs/events?kind=Pod&namepsace=a")).Code);
+    [Theory]
+    [InlineData("/hubs/events?kind=Pod&namepsace=a")]
+    [InlineData("/hubs/events?kind=Pod&labels=a")]
+    [InlineData(ProblemReport.Path + "?ns=a")]
+    public async Task An_unknown_query_parameter_is_rejected(string path) =>
+        Assert.Equal(400, (await server.SendAsync("GET", path)).Code);
 
     [Fact]
     public async Task The_hub_authenticates_like_REST()
