@@ -75,9 +75,9 @@ internal sealed class NetworkController(
             network.SetCluster(ClusterRanges.Read(map.ToDocument()["data"] as JsonObject));
             return true;
         }
-        catch (ApiException absent) when (absent.Status.Code is 404 or 403)
+        catch (ApiException absent) when (absent.IsNotFound)
         {
-            // The cluster uses the default ranges. Servers of older releases return 403.
+            // The cluster uses the default ranges.
             return true;
         }
         catch (Exception failure) when (failure is ApiException or HttpRequestException or IOException

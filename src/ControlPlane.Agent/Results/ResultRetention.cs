@@ -3,7 +3,6 @@ using ControlPlane.Agent.Devices;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
@@ -64,20 +63,18 @@ internal sealed class ResultRetention(
         return state with { FilesNotKept = note ?? state.FilesNotKept, Gpus = gpus };
     }
 
-    // A Job's time to live counts from its own end, which can be long after that of a task.
-    private async Task ExpireAsync(string @namespace, IEnumerable<TaskResult> expired, CancellationToken stopping)
+    /// <summary>
+    /// Deletes the expired results whose Job is gone. A Job's time to live counts from its own end, which can be long
+    /// after that of a task. If the server does not list the Jobs, this throws and deletes nothing.
+    /// </summary>
+    public async Task ExpireAsync(string @namespace, IEnumerable<TaskResult> expired, CancellationToken stopping)
     {
         List<string> jobs = [];
-        try
+        if (server is not null)
         {
             var path = TaskSource.Path + QueryString.Of(("namespace", @namespace));
-            var listing = server is null ? null : await server.FetchAsync(
-                HttpMethod.Get, path, cancellationToken: stopping);
-            jobs = JsonNode.Parse(listing ?? "{}"u8.ToArray()).Texts("jobs");
-        }
-        catch (ApiException unknown) when (unknown.Status.Code is 403 or 404)
-        {
-            // A server of an earlier release, under which a result's own expiry decides.
+            var listing = await server.FetchAsync(HttpMethod.Get, path, cancellationToken: stopping);
+            jobs = JsonNode.Parse(listing).Texts("jobs");
         }
 
         foreach (var result in expired.Where(one => !jobs.Contains($"{one.JobUid}"))) store.Delete(@namespace, result);

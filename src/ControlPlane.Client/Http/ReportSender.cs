@@ -49,7 +49,7 @@ internal sealed class ReportSender(ApiConnection connection)
             catch (Exception error) when (reports[0].Cancellation.IsCancellationRequested
                 || error is ApiException { Status.Code: 400 or 403 or 404 or 405 or 413 })
             {
-                // An older server lacks the endpoint, or one report caused the whole batch to fail.
+                // Kubernetes lacks the endpoint, or one report caused the whole batch to fail.
                 foreach (var report in reports) report.IsStored.TrySetResult(false);
             }
             catch (Exception error)

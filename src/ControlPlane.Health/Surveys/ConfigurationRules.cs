@@ -13,7 +13,6 @@ internal static class ConfigurationRules
 
     public static SurveyRule[] All { get; } =
     [
-        SurveyRule.ForDoctorOnly("old-host", DoctorCheck.Versions, TooOld, because: "the rule versions reports it"),
         SurveyRule.OfServers("versions", DoctorCheck.Versions, Versions),
         SurveyRule.OfServers("settings", DoctorCheck.Settings, Settings),
         SurveyRule.ForDoctorOnly("missing-settings", DoctorCheck.Settings, MissingSettings,
@@ -29,11 +28,6 @@ internal static class ConfigurationRules
         var survey = new ClusterSurvey([], servers, [], now);
         return Settings(survey).Concat(MissingSettings(survey)).Select(one => one.ToFinding(DoctorCheck.Settings));
     }
-
-    private static IEnumerable<Symptom> TooOld(ClusterSurvey survey) =>
-        from host in survey.Hosts
-        where host.Metrics is { HasHostMetrics: false }
-        select new Symptom(host.Name, "is too old to report its clock, disk and certificates", "upgrade it");
 
     private static IEnumerable<Symptom> Versions(ClusterSurvey survey)
     {
@@ -53,7 +47,6 @@ internal static class ConfigurationRules
         };
     }
 
-    // A server of an earlier release reports none.
     private static IEnumerable<Symptom> Settings(ClusterSurvey survey)
     {
         var flags =

@@ -9,7 +9,7 @@ using ControlPlane.Client.Http;
 
 namespace ControlPlane.Health.Surveys;
 
-/// <summary>Takes a survey through the API, also of older servers. It needs one server, but no quorum.</summary>
+/// <summary>Takes a survey through the API. It needs one server, but no quorum.</summary>
 internal static class SurveyReader
 {
     private const int ParallelNodesMax = 16;

@@ -293,8 +293,7 @@ internal sealed class NodeCredentials
         }
         catch (ApiException rejection)
         {
-            var hint = rejection.IsNotFound ? "; if the servers are older than this agent, upgrade them first" : "";
-            throw new UserException($"cannot join as node {scope}: {rejection.Message}{hint}");
+            throw new UserException($"cannot join as node {scope}: {rejection.Message}");
         }
 
         var certificate = response?["certificate"]?.ToString() ?? throw new UserException(

@@ -45,8 +45,8 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
         }
         catch (Exception failure) when (IsTemporary(failure))
         {
-            throw new UserException($"the cluster has not recorded the new address: {failure.Message}. Servers of "
-                + "an earlier release need a quorum for that; upgrade them, and run this command again");
+            throw new UserException($"the cluster has not recorded the new address: {failure.Message}. Start "
+                + "the other servers, and run this command again");
         }
 
         Task<ListedMember> TryAsync() => MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Put,

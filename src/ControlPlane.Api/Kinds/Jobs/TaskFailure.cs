@@ -26,7 +26,7 @@ internal sealed record TaskFailure(int ExitCode, string Message)
         return new(code is > 0 and < 256 ? code.Value : 1, $"task {JobMarkers.IndexOf(pod)} {CauseOf(pod)}{place}");
     }
 
-    /// <summary>Returns null if no task has failed, or under a leader before 0.7.</summary>
+    /// <summary>Returns null if the Job records no failed task.</summary>
     public static TaskFailure? RecordedIn(Job job) =>
         job.Status.Conditions.Find(ConditionType) is { Reason: { } reason, Message: { } message }
         && byte.TryParse(reason.Replace(ReasonPrefix, ""), out var code) && code > 0 ? new(code, message) : null;

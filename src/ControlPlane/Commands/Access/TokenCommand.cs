@@ -48,8 +48,8 @@ internal static class TokenCommand
             if (parsed.GetValue(node) is { } name) body["node"] = name;
             var path = isForServer ? "server-tokens" : "join-tokens";
             var response = await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, path, body, cancellationToken)
-                .OrNullIfNotFound() ?? throw new UserException("these servers issue no such token: they are of an "
-                    + "earlier release, or use an external etcd. Copy a server's pki/ to the new one instead");
+                .OrNullIfNotFound() ?? throw new UserException("these servers issue no such token: they use an "
+                    + "external etcd. Copy a server's pki/ to the new one instead");
             terminal.WriteSecret([$"{response["token"]}"]);
             terminal.Error.WriteLine($"valid until {response["expires"]}");
             return ExitCode.Success;

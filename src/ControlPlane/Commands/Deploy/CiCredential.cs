@@ -31,9 +31,7 @@ internal sealed class CiCredential(AppSession app, CancellationToken stop)
         var key = CiIdentity.AccountOf(namespaces[^1], app.Store.Name);
         var account = new OwnedAccount(_cluster, key, CiIdentity.Label, app.Store.Name, "controlplane-app-credential");
         var authority = await _users.AuthorityAsync(stop);
-        var (token, expires, revocation) = await SupportsIdentitiesAsync()
-            ? await IssueAsync(account, namespaces, lifetime)
-            : await IssueSharedAsync(account, namespaces, lifetime);
+        var (token, expires, revocation) = await IssueAsync(account, namespaces, lifetime);
 
         // Nobody has the token yet, so no unrestricted pod can be created before this.
         foreach (var @namespace in namespaces) await RestrictPodsAsync(@namespace);
@@ -74,21 +72,6 @@ internal sealed class CiCredential(AppSession app, CancellationToken stop)
         app.Terminal.Out.WriteLine($"Revoked {id}. If it has leaked, also replace the Secrets of its namespaces.");
     }
 
-    private async Task<bool> SupportsIdentitiesAsync()
-    {
-        try
-        {
-            var response = await _cluster.Connection.FetchAsync(
-                HttpMethod.Get, CiIdentity.TokensPath, cancellationToken: stop);
-            return JsonNode.Parse(response).Flag("available") == true;
-        }
-        catch (ApiException unknown) when (unknown.Status.Code is 403 or 404)
-        {
-            // Older servers reserve the routes that they do not know for administrators.
-            return false;
-        }
-    }
-
     private async Task<Issued> IssueAsync(OwnedAccount account, List<string> namespaces, TimeSpan lifetime)
     {
         var home = namespaces[^1];
@@ -118,20 +101,6 @@ internal sealed class CiCredential(AppSession app, CancellationToken stop)
         await _bindings.GrantAsync(identity, namespaces, response.Text("expires"), stop);
         var revocation = $"app credential -a {name} -n {namespaces[0]} --revoke {identity.Id}";
         return new(response.Text("token"), response.Text("expires"), revocation);
-    }
-
-    private async Task<Issued> IssueSharedAsync(OwnedAccount account, List<string> namespaces, TimeSpan lifetime)
-    {
-        await account.EnsureAsync(stop);
-        foreach (var @namespace in namespaces)
-        {
-            await account.BindAsync(_bindings.SharedKeyOf(namespaces[^1], @namespace), "edit", stop);
-        }
-
-        var (token, expires) = await account.IssueTokenAsync(lifetime, stop);
-        _notes.WriteLine("warning: this credential can renew itself, and has the namespaces of the app's other "
-            + "credentials too. Replace it after `controlplane feature enable version-level-6`");
-        return new(token, expires, $"delete serviceaccount {account.Key.Name} -n {account.Key.Namespace}");
     }
 
     private async Task RestrictPodsAsync(string @namespace)

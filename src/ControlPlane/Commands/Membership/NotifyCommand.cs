@@ -196,18 +196,16 @@ internal static class NotifyCommand
     {
         var result = status.GetValueOrDefault(NotificationStatus.HeartbeatKey, "");
         if (target.Heartbeat is null || result == NotificationStatus.HeartbeatAccepted) return;
-        throw new UserException(result.Length == 0
-            ? "notifications are on, but the leader sends no heartbeat; the servers must run 0.7 or later"
-            : $"notifications are on, but the heartbeat fails: {result}; correct --heartbeat-url, or allow the "
-                + "servers to reach it");
+        throw new UserException($"notifications are on, but the heartbeat fails: {result}; correct --heartbeat-url, "
+            + "or allow the servers to reach it");
     }
 
     private static IReadOnlyDictionary<string, string> RequirePosted(IReadOnlyDictionary<string, string>? status)
     {
         if (status is null)
         {
-            throw new UserException("the webhook is set, but the leader has not posted to it; the servers must run "
-                + "0.4 or later, which `controlplane member list` shows");
+            throw new UserException("the webhook is set, but the leader has not posted to it yet; check the "
+                + "servers with `controlplane doctor`");
         }
 
         return status.GetValueOrDefault(NotificationStatus.ErrorKey) is { Length: > 0 } error

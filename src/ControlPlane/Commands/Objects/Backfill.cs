@@ -83,21 +83,10 @@ internal sealed class Backfill(IResourceClient client, Workflow workflow, Termin
     private static async Task<List<DateTimeOffset>> FindAsync(
         ApiConnection connection, SlotRange range, CancellationToken cancellationToken)
     {
-        try
-        {
-            var response = await connection.FetchAsync(
-                HttpMethod.Post, SlotRange.Route, JsonBytes.Of(range.ToJson()), cancellationToken: cancellationToken);
-            var slots = JsonNode.Parse(response).Texts("slots");
-            return slots.ConvertAll(slot => DateTimeOffset.Parse(slot, CultureInfo.InvariantCulture));
-        }
-        catch (ApiException rejected) when (rejected.Status.Code is 403 or 404)
-        {
-#pragma warning disable RS0030 // A server of release 0.6 lacks the route.
-            var slots = range.Find(TimeProvider.System.GetUtcNow());
-#pragma warning restore RS0030
-            return slots ?? throw new UserException(
-                $"this host lacks the time zone {range.TimeZone}; install tzdata, or upgrade the servers");
-        }
+        var response = await connection.FetchAsync(
+            HttpMethod.Post, SlotRange.Route, JsonBytes.Of(range.ToJson()), cancellationToken: cancellationToken);
+        var slots = JsonNode.Parse(response).Texts("slots");
+        return slots.ConvertAll(slot => DateTimeOffset.Parse(slot, CultureInfo.InvariantCulture));
     }
 
     private static void RequireDateOrTime(string flag, string text)

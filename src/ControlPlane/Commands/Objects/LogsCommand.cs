@@ -125,9 +125,10 @@ internal static class LogsCommand
         {
             await printer.PrintAsync(search, follows, cancellationToken);
         }
-        catch (ApiException old) when (old.Message.Contains("404 page not found", StringComparison.Ordinal))
+        catch (ApiException absent) when (absent.Message.Contains("404 page not found", StringComparison.Ordinal))
         {
-            throw new UserException("the server has no log history; upgrade it, or omit --all, --until and --grep");
+            // Kubernetes lacks the route.
+            throw new UserException("the server has no log history; omit --all, --until and --grep");
         }
 
         IAsyncEnumerable<HistoryLine> ReadAsync(HistoryQuery wanted, CancellationToken stop) =>
@@ -253,7 +254,7 @@ internal static class LogsCommand
         () => cluster.Logs.OpenAsync(cluster.Namespace, pod, query, cancellationToken),
         error => query.Follow && IsWaiting(error), TimeSpan.FromMilliseconds(500), StartTimeout, cancellationToken);
 
-    // Kubernetes, and our servers up to 0.2.0, send no cause.
+    // Kubernetes sends no cause.
     private static bool IsWaiting(Exception error) => error is ApiException { Status.Code: 400 } early
         && (early.HasCause(StatusCauses.ContainerWaiting)
             || early.Message.Contains("waiting to start", StringComparison.Ordinal));

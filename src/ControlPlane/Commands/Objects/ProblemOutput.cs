@@ -29,7 +29,7 @@ internal static class ProblemOutput
         }
         catch (ApiException unserved) when (unserved.Status.Code is 403 or 404)
         {
-            // Kubernetes and earlier releases lack the route, and the commands work without it.
+            // Kubernetes lacks the route, and the commands work without it.
             return [];
         }
         catch (Exception failure) when (!cancellationToken.IsCancellationRequested

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.Cli;
 using ControlPlane.Doctor;
@@ -64,17 +63,9 @@ internal static class StatusCommand
         output.WriteLine($"{summary} in {scope}.");
     }
 
-    private static async Task<byte[]> FetchAsync(Cluster cluster, string? @namespace, CancellationToken stop)
+    private static Task<byte[]> FetchAsync(Cluster cluster, string? @namespace, CancellationToken stop)
     {
         var path = $"{ProblemReport.Path}?namespace={Uri.EscapeDataString(@namespace ?? "")}";
-        try
-        {
-            return await cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop);
-        }
-        catch (ApiException absent) when (absent.IsNotFound)
-        {
-            throw new UserException("this server does not report problems; upgrade it to release 0.6, or open the "
-                + "overview with `controlplane dashboard`");
-        }
+        return cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop);
     }
 }

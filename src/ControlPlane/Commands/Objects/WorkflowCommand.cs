@@ -111,7 +111,7 @@ internal static class WorkflowCommand
             }
 
             var patch = new JsonObject { ["spec"] = new JsonObject { ["stoppedAttempt"] = run.Spec.Attempt } };
-            // Strict, because an earlier server would drop the field and report success.
+            // Strict, because a server that does not know the field would drop it and report success.
             return await cluster.Client.MergePatchAsync(
                 key, patch, cancellationToken, query: WriteQuery.Default with { IsStrict = true });
         });

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.Cli;
@@ -46,7 +45,8 @@ internal static class RecommendCommand
             var missing = new SortedSet<string>(StringComparer.Ordinal);
             foreach (var own in workloads.GroupBy(item => item.Namespace!).OrderBy(own => own.Key))
             {
-                var recommender = await ReadAsync(cluster, own.Key, cancellationToken);
+                var recommender = await Recommender.ReadAsync(
+                    cluster.Client, new UsageHistoryClient(cluster.Connection), own.Key, cancellationToken);
                 missing.UnionWith(recommender.MissingNodes);
                 all.AddRange(own.Select(item => recommender.For(item, historyMin)));
             }
@@ -54,7 +54,7 @@ internal static class RecommendCommand
             if (missing.Count > 0)
             {
                 terminal.Error.WriteLine($"Warning: the history of {missing.Count} node(s) is missing, such as "
-                    + $"{string.Join(", ", missing.Take(MissingNodesShown))}; start or upgrade their agents");
+                    + $"{string.Join(", ", missing.Take(MissingNodesShown))}; start their agents");
             }
 
             if (json.IsWanted(parsed)) terminal.Out.WriteJson(JsonOf(all));
@@ -63,19 +63,6 @@ internal static class RecommendCommand
             return ExitCode.Success;
         });
         return command;
-    }
-
-    private static async Task<Recommender> ReadAsync(Cluster cluster, string place, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await Recommender.ReadAsync(
-                cluster.Client, new UsageHistoryClient(cluster.Connection), place, cancellationToken);
-        }
-        catch (ApiException absent) when (absent.Status.Code == 404)
-        {
-            throw new UserException("the server has no usage history; upgrade the servers and agents to 0.3");
-        }
     }
 
     private static async Task<List<ResourceObject>> FindAsync(

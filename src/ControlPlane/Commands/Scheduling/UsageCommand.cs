@@ -82,10 +82,6 @@ internal static class UsageCommand
         {
             return await client.ListAsync<QueueUsage>(ListQuery.All, cancellationToken);
         }
-        catch (ApiException absent) when (absent.Status.Code == 404)
-        {
-            throw new UserException("the server records no usage; upgrade the servers to 0.5");
-        }
         catch (ApiException denied) when (denied.Status.Code == 403)
         {
             throw new UserException($"{denied.Message}; name the queues that you may read: controlplane usage QUEUE");

@@ -42,7 +42,7 @@ public sealed class HttpResourceClientTests : IDisposable
     }
 
     [Fact]
-    public async Task An_older_server_gets_a_report_as_a_patch()
+    public async Task A_report_whose_batch_is_rejected_is_sent_as_a_patch()
     {
         _servers.Respond("s", HttpStatusCode.Forbidden, "").Respond("s", HttpStatusCode.OK, "{}");
         await _client.ReportAsync(new(Pods, "n", "a"), "{}"u8.ToArray(), default);
