@@ -29,7 +29,7 @@ internal static class DatabaseCarryOver
     /// <summary>Returns the promoted version with the target's databases, and those that only the source has.</summary>
     /// <param name="target">The target's current version, or null.</param>
     /// <param name="config">The target's config.</param>
-    /// <param name="copiesAll">Whether a database that both have gets the source's settings.</param>
+    /// <param name="copiesAll">Whether a database that both have gets all settings, not only those for code.</param>
     public static AppVersion ForPromotion(AppVersion promoted, AppVersion source, AppVersion? target,
         JsonObject config, TerminalWriter output, bool copiesAll = false)
     {
@@ -45,8 +45,10 @@ internal static class DatabaseCarryOver
             }
             else if (own is not null)
             {
-                if (JsonNode.DeepEquals(own.Settings.Document, offered.Settings.Document)) continue;
-                output.WriteLine($"{engine}: {promoted.Namespace} keeps {Fields.Show(own.Settings.Document)}; "
+                var merged = own.Settings.WithNeedsOf(offered.Settings);
+                databases[databases.FindIndex(one => one.Engine == own.Engine)] = own with { Settings = merged };
+                if (JsonNode.DeepEquals(merged.Document, offered.Settings.Document)) continue;
+                output.WriteLine($"{engine}: {promoted.Namespace} keeps {Fields.Show(merged.Document)}; "
                     + $"{source.Namespace} has {Fields.Show(offered.Settings.Document)}");
             }
             else if (config.ContainsKey(offered.Variable))

@@ -6,6 +6,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.Apps.Following;
@@ -76,9 +77,10 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
     public static bool IsStandalone(DatabaseServer? server) =>
         server is not null && server.Metadata.Labels?.ContainsKey(AppLabels.App) != true;
 
-    /// <summary>Stores the settings of an Appfile. Returns null if no controller will apply them.</summary>
+    /// <summary>Stores a release's changes. Returns null if no controller will apply them.</summary>
+    /// <param name="database">With the image of the members, if the release has chosen one.</param>
     public static async Task<ResourceObject?> TryDeclareAsync(
-        AppStore store, DatabaseObjects database, bool isDryRun, CancellationToken stop)
+        AppStore store, DatabaseObjects database, DatabaseEdit edit, bool isDryRun, CancellationToken stop)
     {
         var key = store.KeyOf(DatabaseServer.Resource, database.Name);
         try
@@ -92,20 +94,37 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
 
         JsonObject WithSettings(JsonObject? stored)
         {
-            var spec = SpecOf(database.Spec with { Request = NewApply() });
-            spec.Restore("clients", stored.Object("spec") ?? []);
-            spec.Restore("deletionPolicy", stored.Object("spec") ?? []);
+            var (spec, undo) = edit.ApplyTo(stored?.Deserialize(DatabaseServer.TypeInfo));
+            if (spec.Replicas > 1) spec = spec with { PatroniImage = database.Spec.PatroniImage ?? spec.PatroniImage };
             var server = stored ?? database.NewObject(DatabaseServer.Resource, database.Name);
-            server["spec"] = spec;
+            server["spec"] = SpecOf(spec with { Request = NewApply() });
+            server.Annotate(DatabaseEdit.UndoAnnotation, undo);
             return server;
         }
     }
 
-    public async Task ApplyAsync(DatabaseObjects database)
+    /// <param name="database">With the settings that result from the edit.</param>
+    public async Task ApplyAsync(DatabaseObjects database, DatabaseEdit edit)
     {
-        var declared = await TryDeclareAsync(Store, database, isDryRun: false, stop);
-        var result = declared is null ? await RunLocallyAsync(database, NewApply()) : await FollowAsync(declared);
-        Report(database, result!);
+        var declared = await TryDeclareAsync(Store, database, edit, isDryRun: false, stop);
+        if (declared is not null)
+        {
+            Report(database, (await FollowAsync(declared))!);
+            return;
+        }
+
+        // The object may have settings that the release lacks, and its controller would not learn of a change.
+        var set = await Store.FindOwnAsync(Store.KeyOf(StatefulSet.Resource, database.Name), stop);
+        var owners = (set?.ToDocument()).Items("metadata", "ownerReferences");
+        if (!owners.Any(owner => owner.Text("kind") == DatabaseServer.Resource.Kind.Kind))
+        {
+            Report(database, await RunLocallyAsync(database, NewApply()));
+        }
+        else if (!edit.IsEmpty)
+        {
+            throw new UserException($"a change of databases.{database.Engine.Name} needs the permission to update "
+                + $"databaseserver/{database.Name}; add databaseservers to your role, or use the role edit");
+        }
     }
 
     /// <param name="database">For an upgrade, its undo or a restore, with the wanted version and image.</param>

@@ -51,7 +51,10 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
                     + "to use your own database, or give it another `variable`, and deploy");
             }
 
-            if (!database.IsExternal) await DryRunAsync(store, database.Objects, stop);
+            if (database.IsExternal) continue;
+            var current = (await store.ReleasesAsync(stop)).LastOrDefault()?.Version;
+            var plan = await PlanAsync(store, database, current, stop);
+            if (plan.FailureOfOthersEdit is null) await DryRunAsync(store, plan, stop);
         }
     }
 
@@ -94,13 +97,15 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
                 continue;
             }
 
+            var plan = await PlanAsync(Store, database, current, stop);
             var running = AppDatabase.Find(current, database.Engine);
             var isUnchanged = JsonNode.DeepEquals(running?.Settings.Document, database.Settings.Document);
             var mayStayDown = isUnchanged
-                && (changesOnlyConfig || (changesCode && await IsAppliedAsync(database, stop)));
-            if (!mayStayDown || await AcceptsWritesAsync(database, stop))
+                && (changesOnlyConfig || (changesCode && await IsAppliedAsync(plan, stop)));
+            if (!mayStayDown || await AcceptsWritesAsync(plan.Database, stop))
             {
-                await SetUrlsAsync(database.Variable, await StartAsync(database, stop), config, stop);
+                await StartAsync(plan, stop);
+                await SetUrlsAsync(database.Variable, plan.Database, config, stop);
                 continue;
             }
 
@@ -146,25 +151,42 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
             if (!await HasOldPasswordAsync(Store, database, config, stop)) continue;
             var objects = database.IsExternal
                 ? WithSchemeOf(await DatabaseDriver.FindAsync(Store, database.Name, stop), database.Objects)
-                : database.On(await FindClaimAsync(database, stop));
+                : (await PlanAsync(Store, database, request.Version, stop)).Database;
             await SetUrlsAsync(database.Variable, objects, config, stop);
         }
 
         return config;
     }
 
-    private async Task<JsonObject?> FindClaimAsync(AppDatabase database, CancellationToken stop) =>
-        (await Store.FindOwnAsync(Store.KeyOf(PersistentVolumeClaim.Resource, database.Claim), stop))?.ToDocument();
+    private static async Task<DatabasePlan> PlanAsync(
+        AppStore store, AppDatabase declared, AppVersion? current, CancellationToken stop)
+    {
+        var claimKey = store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim);
+        var claim = (await store.FindOwnAsync(claimKey, stop))?.ToDocument();
+        var server = await DatabaseDriver.FindAsync(store, declared.Name, stop);
+        var released = AppDatabase.Find(current, declared.Engine) is { IsExternal: false } own ? own.On(claim) : null;
+        var wanted = declared.On(claim);
+        var edit = new DatabaseEdit(released?.Spec, wanted.Spec);
+        return new(wanted with { Spec = edit.ApplyTo(server).Spec }, edit, server, claim);
+    }
 
     private static DatabaseObjects WithSchemeOf(DatabaseServer? server, DatabaseObjects objects) =>
         objects with { Spec = objects.Spec with { Scheme = objects.Spec.Scheme ?? server?.Spec.Scheme } };
 
-    /// <returns>The database with the defaults of its claim.</returns>
-    private async Task<DatabaseObjects> StartAsync(AppDatabase declared, CancellationToken stop)
+    private async Task StartAsync(DatabasePlan plan, CancellationToken stop)
     {
-        var claim = await FindClaimAsync(declared, stop);
-        var database = declared.On(claim);
+        var (database, edit, server, claim) = plan;
         var engine = database.Engine.Name;
+
+        // Another attempt would fail too, and someone else's edit must not keep the app from being released.
+        if (plan.FailureOfOthersEdit is { } failure)
+        {
+            context.Error.WriteLine($"warning: {engine} has settings that {Appfile.FileName} lacks, and that have "
+                + $"failed: {failure.Split('\n')[0]}; correct them: kubectl edit databaseserver {database.Name} "
+                + $"-n {database.Namespace}");
+            return;
+        }
+
         if (database is { PredatesRoles: true, Spec.Superuser: false })
         {
             context.Error.WriteLine("warning: databases.postgres.superuser has no effect on a database of release "
@@ -176,17 +198,19 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
             context.Error.WriteLine($"warning: databases.{engine}.{problem}");
         }
 
-        if (database.IsReplicated)
+        // Whoever has added the replicas to the object has also chosen their image.
+        var hasMemberImage = edit.Wanted.Replicas != database.Spec.Replicas
+            && server?.Spec.Image == database.Spec.Image && server?.Spec.Replicas == database.Spec.Replicas;
+        if (database.IsReplicated && !hasMemberImage)
         {
             var preflight = new MemberPreflight(context, database, stop).RunAsync();
             await held.KeepDuringAsync(preflight, stop);
             database = database with { Spec = database.Spec with { PatroniImage = await preflight } };
         }
 
-        await new DatabaseDriver(context, held, stop).ApplyAsync(database);
+        await new DatabaseDriver(context, held, stop).ApplyAsync(database, edit);
         await WarnAsync(database, stop);
         await new DatabaseBackups(context, database, held.KeepAsync).ScheduleAsync(stop);
-        return database;
     }
 
     private async Task WarnAsync(DatabaseObjects database, CancellationToken stop)
@@ -285,11 +309,10 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
     }
 
     // False after a destroy, and after an interrupted change, which the deploy must finish.
-    private async Task<bool> IsAppliedAsync(AppDatabase declared, CancellationToken stop)
+    private async Task<bool> IsAppliedAsync(DatabasePlan plan, CancellationToken stop)
     {
-        var claim = await FindClaimAsync(declared, stop);
-        if (!DatabaseWorld.IsLabeledWithVersion(claim)) return false;
-        var database = declared.On(claim);
+        if (!DatabaseWorld.IsLabeledWithVersion(plan.Claim)) return false;
+        var database = plan.Database;
         var isReplicated = database.IsReplicated;
         foreach (var name in isReplicated ? DatabaseMembers.All.Select(database.Members.SetOf) : [database.Name])
         {
@@ -303,10 +326,13 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         return !isReplicated || !await DatabaseFollower.IsRestoringAsync(Store, database.Members, stop);
     }
 
-    private async Task<bool> AcceptsWritesAsync(AppDatabase database, CancellationToken stop)
+    private async Task<bool> AcceptsWritesAsync(DatabaseObjects database, CancellationToken stop)
     {
         var pods = await DatabaseFollower.PodsOfAsync(Store, database.Engine, stop);
-        return database.Settings.IsReplicated ? DatabaseMembers.AcceptWrites(pods) : pods.Exists(pod => pod.IsReady);
+
+        // The spec may ask for replicas that the database does not have yet.
+        var hasMembers = pods.Exists(pod => pod.Metadata.Labels?.ContainsKey(DatabaseMembers.MemberLabel) == true);
+        return hasMembers ? DatabaseMembers.AcceptWrites(pods) : pods.Exists(pod => pod.IsReady);
     }
 
     // A claim gets its version label once the database has started, so a first attempt that failed pins nothing.
@@ -321,15 +347,16 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
         throw new UserException(database.MismatchWith(current, database.Spec.Image, isKept));
     }
 
-    private static async Task DryRunAsync(AppStore store, DatabaseObjects database, CancellationToken stop)
+    private static async Task DryRunAsync(AppStore store, DatabasePlan plan, CancellationToken stop)
     {
+        var database = plan.Database;
         await CreateAsync(Secret.Resource, database.NewSecret("unused", tlsPem: null));
         await CreateAsync(PersistentVolumeClaim.Resource, database.NewClaim());
         await CreateAsync(NetworkPolicyView.Resource, database.NewPolicy());
         await CreateAsync(Service.Resource, database.NewService());
         var setKey = store.KeyOf(StatefulSet.Resource, database.Name);
         await store.WriteAsync(setKey, database.StatefulSetOf, stop, isDryRun: true);
-        if (database.IsReplicated) await MemberPreflight.ValidateAsync(store, database, stop);
+        if (database.IsReplicated) await MemberPreflight.ValidateAsync(store, database, plan.Edit, stop);
 
         // The members must run to find the newest data, and only a deploy with replicas builds their image.
         var standby = store.KeyOf(PersistentVolumeClaim.Resource, database.Members.ClaimOf(DatabaseMembers.Added[0]));
@@ -348,6 +375,23 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
             else if (found.ToDocument().IsTerminating())
             {
                 throw new UserException($"{resource.Plural}/{key.Name} is being deleted; try again once it is gone");
+            }
+        }
+    }
+
+    /// <param name="Database">With the settings that it has after the release.</param>
+    /// <param name="Server">Null if there is none, or the caller may not read it.</param>
+    private sealed record DatabasePlan(
+        DatabaseObjects Database, DatabaseEdit Edit, DatabaseServer? Server, JsonObject? Claim)
+    {
+        /// <summary>Null unless the release changes nothing, and settings that it lacks have failed.</summary>
+        public string? FailureOfOthersEdit
+        {
+            get
+            {
+                var keepsSpec = Server is not null && Edit.IsEmpty && DatabaseEdit.AreEqual(Server.Spec, Database.Spec);
+                var isEdited = !DatabaseEdit.AreEqual(Database.Spec, Edit.Wanted);
+                return keepsSpec && isEdited ? Server!.Status.SettingsFailure : null;
             }
         }
     }

@@ -28,7 +28,8 @@ internal sealed class MemberPreflight(ReleaseContext context, DatabaseObjects da
         ?? throw new UserException("postgres has an unfinished change of its members; run `controlplane deploy`");
 
     /// <summary>The checks that need only dry runs.</summary>
-    public static async Task ValidateAsync(AppStore store, DatabaseObjects declared, CancellationToken stop)
+    public static async Task ValidateAsync(
+        AppStore store, DatabaseObjects declared, DatabaseEdit edit, CancellationToken stop)
     {
         var claim = await store.FindOwnAsync(store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim), stop)
             ?? await store.CreateAsync(PersistentVolumeClaim.Resource, declared.NewClaim(), stop, isDryRun: true);
@@ -39,7 +40,7 @@ internal sealed class MemberPreflight(ReleaseContext context, DatabaseObjects da
 
         var secret = await store.FindOwnAsync(store.KeyOf(Secret.Resource, declared.Members.SharedName), stop);
         if (secret is not null) return;
-        if (await DatabaseDriver.TryDeclareAsync(store, declared, isDryRun: true, stop) is not null) return;
+        if (await DatabaseDriver.TryDeclareAsync(store, declared, edit, isDryRun: true, stop) is not null) return;
         try
         {
             var (roles, role) = declared.Members.NewAccess().First();

@@ -28,9 +28,6 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
     // A normal start passes through several states that are not worth a line.
     private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(5);
 
-    // A deletion timestamp is the end of the grace period, when the agent kills the pod.
-    private static readonly TimeSpan LostNodeMargin = TimeSpan.FromSeconds(15);
-
     // The pods of one rollout agree with its template in these.
     private static readonly string[] IdentifyingAnnotations =
         [AppVersion.VersionAnnotation, AppVersion.RestartAnnotation, StartupRequest.Annotation];
@@ -44,13 +41,12 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
         var isJob = process == Procfile.Release;
         var template = workload.ToDocument().Object("spec", "template");
         var shown = "";
+        var hasHadPods = false;
         var hasHealthPath = app.Settings.Of(process).HealthPath is not null;
         await using var check = new ResponseCheck(context.Requester, hasHealthPath, TimeProvider.System);
         await Poll.UntilAsync(IsDoneAsync, PollInterval, Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
-        if (check.SkipReason is { } reason)
-        {
-            context.Error.WriteLine($"warning: {process} is ready, but this host could not check it: {reason}");
-        }
+        if (check.SkipReason is not { } reason) return;
+        context.Error.WriteLine($"warning: {process} is ready, but this host could not check it: {reason}");
 
         // Reports a timeout like any other failure, with the pod's state and log.
         async Task<bool> IsDoneAsync()
@@ -60,6 +56,10 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
             var all = await PodsOfAsync(process, stop);
             var pods = all.FindAll(pod =>
                 isJob ? pod.Metadata.ControllerRef?.Uid == workload.Uid : pod.IsAlive && IsOf(template, pod));
+
+            // The exit of the old pods and the start of the new ones are two waits.
+            if (!isJob && !hasHadPods && pods.Count > 0) started = TimeProvider.System.GetTimestamp();
+            hasHadPods |= pods.Count > 0;
             var unproven = pods.FindAll(pod => !check.Advance(pod));
 
             // A failed pod explains the most, and then one that is not ready.
@@ -68,10 +68,7 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
             var (isDone, failure) = isJob ? StateOf(current.As<Job>()) : StateOf(current, workload, all);
             if (isDone && unproven.Count == 0)
             {
-                string[] lines = isJob
-                    ? [$"{process}: succeeded", .. await ReadLogAsync(context, worst, process, stop)]
-                    : [$"{process}: {current.As<Deployment>().Replicas} ready"];
-                context.Out.WriteLines(lines);
+                await PrintSuccessAsync(process, current, worst, stop);
                 return true;
             }
 
@@ -117,24 +114,17 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
         return statuses.Max(status => (status?.State.Terminated ?? status?.LastState.Terminated)?.ExitCode);
     }
 
-    /// <summary>Waits until the pods of a Deployment that was scaled to zero have exited.</summary>
-    /// <returns>False after the timeout.</returns>
-    public Task<bool> WaitForExitAsync(string process, ResourceKey deployment, CancellationToken stop)
-    {
-        return Poll.UntilAsync(HasExitedAsync, PollInterval, context.Timeout, TimeProvider.System, stop);
-
-        async Task<bool> HasExitedAsync()
-        {
-            await held.KeepAsync(stop);
-            var current = (await context.Store.Client.GetAsync(deployment, stop)).As<Deployment>();
-            return current.Status.ObservedGeneration >= current.Metadata.Generation
-                && (await PodsOfAsync(process, stop)).All(HasExited);
-        }
-    }
-
     /// <summary>Only the node can confirm an exit. Like a worker's recovery, this gives up on a lost one.</summary>
     public static bool HasExited(Pod pod) =>
-        pod.IsFinished || pod.Metadata.DeletionTimestamp + LostNodeMargin < TimeProvider.System.GetUtcNow();
+        pod.IsFinished || StopFirst.PresumedExitOf(pod) < TimeProvider.System.GetUtcNow();
+
+    private async Task PrintSuccessAsync(string process, ResourceObject workload, Pod? pod, CancellationToken stop)
+    {
+        string[] lines = process == Procfile.Release
+            ? [$"{process}: succeeded", .. await ReadLogAsync(context, pod, process, stop)]
+            : [$"{process}: {workload.As<Deployment>().Replicas} ready"];
+        context.Out.WriteLines(lines);
+    }
 
     // Once a migration runs, its own deadline replaces --timeout.
     private bool HasOwnLimit(Pod? migration) => migration?.Status.Phase is not (null or PodPhase.Pending)

@@ -133,16 +133,17 @@ internal static partial class AppChanges
     }
 
     /// <summary>Releases the image and what its code needs. The target keeps its config, hosts and sizes.</summary>
+    /// <param name="number">Null for the current release.</param>
     /// <param name="copiesAll">Whether the target gets the source's settings instead of keeping any.</param>
     public static async Task PromoteAsync(
-        AppSession app, string @namespace, string[] hosts, bool copiesAll, CancellationToken stop)
+        AppSession app, int? number, string @namespace, string[] hosts, bool copiesAll, CancellationToken stop)
     {
         if (@namespace == app.Store.Namespace || !NamespaceName().IsMatch(@namespace))
         {
             throw new InputException($"--to: \"{@namespace}\" must be the name of another namespace");
         }
 
-        var source = await app.Store.CurrentAsync(stop);
+        var source = await app.Store.ReleaseAsync(number, stop);
         var target = app with { Store = app.Store with { Namespace = @namespace } };
 
         // The target gets its own copy, which must outlast the source's releases.

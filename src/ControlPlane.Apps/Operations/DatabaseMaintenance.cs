@@ -38,11 +38,13 @@ internal sealed class DatabaseMaintenance(DatabaseSession database, Cancellation
         {
             try
             {
-                var name = ImagePush.ParseName("image", declared.Objects.Image);
+                var server = await DatabaseDriver.FindAsync(app.Store, declared.Name, stop);
+                var image = (declared.Objects with { Spec = server?.Spec ?? declared.Objects.Spec }).Image;
+                var name = ImagePush.ParseName("image", image);
                 if (name.Digest is not null || !IsInUse(name.Registry)) continue;
                 if (await RunningDigestAsync(app.Store, declared.Engine, name, stop) is not { } running) continue;
                 if ($"{(await publisher.PinAsync(name, timeout.Token)).Digest}" == running) continue;
-                app.Terminal.Error.WriteLine($"note: {declared.Objects.Image} has a newer image; at a quiet time, run "
+                app.Terminal.Error.WriteLine($"note: {image} has a newer image; at a quiet time, run "
                     + $"`controlplane app db update {declared.Engine.Name}`");
             }
             catch (Exception) when (!stop.IsCancellationRequested)
@@ -171,7 +173,7 @@ internal sealed class DatabaseMaintenance(DatabaseSession database, Cancellation
         await ReleaseAsync(target);
     }
 
-    // A change of config applies the current release's settings, so those must have the version.
+    // A release checks its version against the data, so the current one must have the new version.
     private async Task ReleaseAsync(DatabaseObjects target)
     {
         var release = (await Store.ReleasesAsync(stop)).LastOrDefault();

@@ -91,9 +91,8 @@ internal sealed record HostSurvival(IReadOnlyList<string> Obstacles, IReadOnlyLi
 
     private static async Task<bool> IsReplicatedAsync(AppStore store, AppDatabase database, CancellationToken stop)
     {
-        if (!database.IsExternal) return database.Settings.IsReplicated;
         var server = await DatabaseReport.OrNullAsync(
             store.Client.GetAsync<DatabaseServer>(store.Namespace, database.Name, stop));
-        return server?.Spec.Replicas > 1;
+        return server is null ? database.Settings.IsReplicated : server.Spec.Replicas > 1;
     }
 }

@@ -70,8 +70,16 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         ?? throw new UserException($"the app \"{Name}\" has no release in the namespace \"{Namespace}\"; "
             + "deploy it, or see `controlplane app list`");
 
+    /// <param name="number">Null for the current release.</param>
+    public async Task<AppRelease> ReleaseAsync(int? number, CancellationToken stop)
+    {
+        if (number is null) return await CurrentAsync(stop);
+        return (await ReleasesAsync(stop)).Find(release => release.Number == number)
+            ?? throw new UserException($"{Name} has no release v{number}; see `controlplane app releases`");
+    }
+
     /// <summary>
-    /// Returns the current version. Throws if kubectl or an older client has replaced its image, because a release
+    /// Returns the current version. Throws if kubectl or another tool has replaced its image, because a release
     /// that only changes the config would silently bring the earlier image back.
     /// </summary>
     public async Task<AppVersion> RunningAsync(CancellationToken stop)

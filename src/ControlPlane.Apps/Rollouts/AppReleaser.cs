@@ -194,8 +194,7 @@ internal sealed class AppReleaser(ReleaseContext context)
     {
         var wanted = number ?? (await Store.CurrentAsync(stop)).Number - 1;
         if (number is null && wanted == 0) throw new UserException($"{Store.Name} has no release before v1");
-        var target = (await Store.ReleasesAsync(stop)).Find(release => release.Number == wanted)
-            ?? throw new UserException($"{Store.Name} has no release v{wanted}; see `controlplane app releases`");
+        var target = await Store.ReleaseAsync(wanted, stop);
         var present = await Store.ConfigAsync(null, stop);
 
         // Whoever keeps the config may have deleted the earlier one, so it is read only if it matters.

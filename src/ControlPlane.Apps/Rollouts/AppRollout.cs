@@ -83,9 +83,6 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
 
         WarnOfAvoidableOutage();
         await RollOutAsync([.. App.LongRunning], App.DeploymentOf, stop);
-
-        // Unlike a deletion, this can be undone.
-        foreach (var key in Obsolete) await ChangeAsync(key, old => AppVersion.Scale(old, key.Name, 0), stop);
         _isReady = true;
     }
 
@@ -153,8 +150,6 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
             return "No previous version was running, so this one stays for inspection. Fix it and deploy again.";
         }
 
-        // The previous version of a worker must not start beside the new one either.
-        await StopAsync([.. App.LongRunning.Where(IsRunningAlone)], stop);
         await held.ResolveAsync(stop);
         if (_written.Count == 0) return "Nothing was rolled out.";
         var isDone = await Poll.UntilAsync(
@@ -169,9 +164,6 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
                 && one.Status.Replicas == one.Status.UpdatedReplicas
                 && (one.Status.AvailableReplicas > 0 || !WasAvailable(one)));
         }
-
-        bool IsRunningAlone(string process) => _written.GetValueOrDefault(KeyOf(process)) is { } written
-            && _original[written.Key] is { } original && MustStop(original, written.ToDocument());
 
         bool WasAvailable(Deployment deployment) => deployment.Replicas > 0 && previous.Any(old =>
             old.Name == deployment.Metadata.Name && old.As<Deployment>().Status.AvailableReplicas > 0);
@@ -231,20 +223,11 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
         // Web is last, so that no visitor sees a version whose workers then fail.
         foreach (var group in processes.GroupBy(process => process == Procfile.Web).OrderBy(group => group.Key))
         {
-            var stopped = group.Where(process => previous.FirstOrDefault(one => one.Key == KeyOf(process)) is { } old
-                && MustStop(old.ToDocument(), change(process, old.ToDocument().DeepClone().AsObject()))).ToList();
-            if (await StopAsync(stopped, stop) is { } running)
-            {
-                throw new UserException($"{running} failed: its old pods have not exited within --timeout; "
-                    + "raise that, or make the process exit on SIGTERM");
-            }
-
             foreach (var process in group)
             {
                 var key = KeyOf(process);
                 context.Out.WriteLine($"{process}: rolling out deployment/{key.Name}");
-                var isStopped = stopped.Contains(process);
-                await ChangeAsync(key, old => change(process, isStopped ? Resumed(key, old) : old), stop);
+                await ChangeAsync(key, old => change(process, old), stop);
             }
 
             // All of them are written first, so that they start in parallel.
@@ -272,35 +255,6 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
                 + $"to run it continuously: controlplane app scale {process}=1");
         }
     }
-
-    private static bool MustStop(JsonObject old, JsonObject wanted)
-    {
-        return RolloutOrder.StopsFirst(wanted) && wanted.Number("spec", "replicas") != 0
-            && (AppVersion.VersionIn(old) != AppVersion.VersionIn(wanted) || RestartOf(old) != RestartOf(wanted));
-
-        static string RestartOf(JsonObject deployment) =>
-            deployment.Text("spec", "template", "metadata", "annotations", AppVersion.RestartAnnotation);
-    }
-
-    /// <returns>A process that still runs after the timeout, or null.</returns>
-    private async Task<string?> StopAsync(List<string> processes, CancellationToken stop)
-    {
-        foreach (var process in processes)
-        {
-            context.Out.WriteLine($"{process}: stopping");
-            await ChangeAsync(KeyOf(process), old => AppVersion.Scale(old, App.NameOf(process), 0), stop);
-        }
-
-        foreach (var process in processes)
-        {
-            if (!await _follower.WaitForExitAsync(process, KeyOf(process), stop)) return process;
-        }
-
-        return null;
-    }
-
-    private JsonObject Resumed(ResourceKey key, JsonObject? stopped) =>
-        AppVersion.Scale(stopped, key.Name, _original[key].Number("spec", "replicas") ?? 1);
 
     // The change and its undo record are one write, so a killed client leaves nothing that cannot be reverted.
     private async Task ChangeAsync(ResourceKey key, Func<JsonObject?, JsonObject> change, CancellationToken stop)

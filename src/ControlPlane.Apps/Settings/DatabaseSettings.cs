@@ -16,6 +16,8 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
     /// <summary>Not a field of the file: the default of <c>extra</c>, from <see cref="RailsDatabases"/>.</summary>
     public const string DetectedKey = "detectedExtra";
 
+    private const string Preload = "shared_preload_libraries";
+
     private const int NamesMax = DatabaseSyntax.NamesMax;
 
     private static readonly SettingRule[] Rules =
@@ -113,6 +115,42 @@ internal sealed partial record DatabaseSettings(DatabaseEngine Engine, JsonObjec
         var copy = Document.DeepClone().AsObject();
         copy["image"] = image;
         return this with { Document = copy };
+    }
+
+    /// <summary>Adds what the code of another environment needs. Nothing is removed, and capacity stays.</summary>
+    public DatabaseSettings WithNeedsOf(DatabaseSettings source)
+    {
+        var merged = Document.DeepClone().AsObject();
+        if (source.Document.TextOrNull("scheme") is { } scheme) merged["scheme"] = scheme;
+        var ownExtra = Extra ?? DetectedExtra;
+        if ((source.Extra ?? source.DetectedExtra).Except(ownExtra).ToList() is [_, ..] extra)
+        {
+            var isDeclared = Extra is not null || source.Extra is not null;
+            merged.SetTexts(isDeclared ? "extra" : DetectedKey, [.. ownExtra, .. extra]);
+        }
+
+        var ownExtensions = Document.Texts("extensions");
+        var extensions = source.Document.Texts("extensions").Except(ownExtensions).ToList();
+        if (Server is not null || extensions.Count == 0) return this with { Document = merged };
+        merged.SetTexts("extensions", [.. ownExtensions, .. extensions]);
+
+        // An extension may need an image, a library and settings of its own, whose names have a dot.
+        if (source.Version == Version && merged["image"] is null) merged.Restore("image", source.Document);
+        foreach (var (name, value) in source.Document.Object("parameters") ?? [])
+        {
+            var own = merged.At("parameters", name)?.ToString();
+            if (name == Preload)
+            {
+                var libraries = $"{own},{value}".Split([',', ' '], StringSplitOptions.RemoveEmptyEntries).Distinct();
+                merged.ObjectOrNew("parameters")[name] = string.Join(',', libraries);
+            }
+            else if (own is null && name.Contains('.'))
+            {
+                merged.ObjectOrNew("parameters")[name] = value?.DeepClone();
+            }
+        }
+
+        return this with { Document = merged };
     }
 
     private void Validate(string path)

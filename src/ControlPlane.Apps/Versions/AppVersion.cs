@@ -193,7 +193,7 @@ internal sealed partial record AppVersion(
         if (existing is null) annotations["controlplane.dev/rollback-on-failure"] = "true";
         if (existing is null && process != Procfile.Web && Defaults.StopsWorkersFirst)
         {
-            annotations[RolloutOrder.StopFirstAnnotation] = "true";
+            annotations[StopFirst.Annotation] = "true";
         }
 
         if (existing is not null && process != Procfile.Web)

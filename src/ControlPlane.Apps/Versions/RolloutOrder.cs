@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Apps.Settings;
 
 namespace ControlPlane.Apps.Versions;
@@ -7,12 +8,6 @@ namespace ControlPlane.Apps.Versions;
 /// <summary>Decides whether the old and the new pods of a process may overlap (ADR 170). Pure.</summary>
 internal static class RolloutOrder
 {
-    /// <summary>
-    /// The Deployment annotation that makes a release scale it to zero first. The strategy Recreate would do the same,
-    /// but its pods are not replaced quickly when their node is lost.
-    /// </summary>
-    public const string StopFirstAnnotation = "controlplane.dev/stop-first";
-
     // Records that a deploy has chosen the strategy for a volume, so that a user's later choice stays.
     private const string RecreateAnnotation = "controlplane.dev/recreate-for-volume";
 
@@ -24,21 +19,17 @@ internal static class RolloutOrder
     public static JsonNode Overlapping() =>
         JsonNode.Parse("""{"rollingUpdate": {"maxUnavailable": 0, "maxSurge": "100%"}}""")!;
 
-    public static bool StopsFirst(JsonObject deployment) =>
-        deployment.Text("metadata", "annotations", StopFirstAnnotation) == "true"
-        && deployment.Text("spec", "strategy", "type") != "Recreate";
-
     /// <summary>Makes an existing worker follow a change of its app's defaults.</summary>
     public static void UpdateStopFirst(JsonObject annotations, AppDefaults before, AppDefaults after)
     {
         if (!after.StopsWorkersFirst)
         {
             var wasAdded = annotations.Remove(ByDefaultsAnnotation);
-            if (wasAdded || before.StopsWorkersFirst) annotations.Remove(StopFirstAnnotation);
+            if (wasAdded || before.StopsWorkersFirst) annotations.Remove(StopFirst.Annotation);
         }
-        else if (!before.StopsWorkersFirst && !annotations.ContainsKey(StopFirstAnnotation))
+        else if (!before.StopsWorkersFirst && !annotations.ContainsKey(StopFirst.Annotation))
         {
-            annotations[StopFirstAnnotation] = "true";
+            annotations[StopFirst.Annotation] = "true";
             annotations[ByDefaultsAnnotation] = "true";
         }
     }

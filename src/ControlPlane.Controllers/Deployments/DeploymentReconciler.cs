@@ -16,7 +16,7 @@ public sealed class DeploymentReconciler : IReconciler<Deployment>
     public static Interest Interest => Interest.For<Deployment>()
         .Owns<ReplicaSet>()
         .Watches<ReplicaSet>(Adopters)
-        // The Recreate strategy waits until the last old pod has been removed.
+        // The strategy Recreate and stop-first wait until the last old pod has been removed.
         .WatchesDeletions<Pod>(DeploymentOf);
 
     public Plan Reconcile(Deployment resource, World world)

@@ -64,7 +64,10 @@ internal sealed class DeploymentSync
     public void Decide()
     {
         if (_current is not null && !IsRolledBack) SyncRevision(_current);
-        if (Spec.Paused == true || IsBeingScaled)
+
+        // An autoscaler must not add pods to a set that is about to be stopped.
+        var stopsFirst = StopFirst.AppliesTo(_deployment);
+        if (Spec.Paused == true || (IsBeingScaled && !stopsFirst))
         {
             ScaleProportionally();
             Write();
@@ -73,7 +76,7 @@ internal sealed class DeploymentSync
             return;
         }
 
-        if (Spec.Strategy.IsRecreate) Recreate();
+        if (Spec.Strategy.IsRecreate || stopsFirst) Recreate();
         else RollingUpdate();
     }
 
@@ -120,7 +123,17 @@ internal sealed class DeploymentSync
     // newest pods may be missing from the cache.
     private bool MayHavePods(PlannedReplicaSet set) =>
         set.Set.Status.ObservedGeneration != set.Set.Metadata.Generation
-        || _world.OwnedBy<Pod>(set.Set).Any(pod => !pod.IsFinished);
+        || _world.OwnedBy<Pod>(set.Set).Any(AwaitExit);
+
+    // Returns whether the pod may still run. Unlike Recreate, stop-first does not wait for a lost node.
+    private bool AwaitExit(Pod pod)
+    {
+        if (pod.IsFinished) return false;
+        if (Spec.Strategy.IsRecreate || StopFirst.PresumedExitOf(pod) is not { } exit) return true;
+        if (exit <= _world.Now) return false;
+        _plan.RequeueAfter(exit - _world.Now);
+        return true;
+    }
 
     private void ScaleUpCurrent(PlannedReplicaSet current)
     {

@@ -56,7 +56,7 @@ public sealed class AppDefaultsTests
             var existing = Shop.WithDefaults(old).DeploymentOf(process, null);
             var adopted = (Shop with { PreviousDefaults = old }).DeploymentOf(process, existing);
             Assert.True(JsonNode.DeepEquals(expected["spec"], adopted["spec"]), adopted.ToJsonString());
-            Assert.Equal(RolloutOrder.StopsFirst(expected), RolloutOrder.StopsFirst(adopted));
+            Assert.Equal(StopsFirst(expected), StopsFirst(adopted));
         }
     }
 
@@ -78,7 +78,7 @@ public sealed class AppDefaultsTests
         var releaser = new AppReleaser(new ReleaseContext(store, null!, "", writer, writer, TimeSpan.FromSeconds(20)));
         var next = (await store.CurrentAsync(Stop)).Version.WithDefaults(DefaultsTable.Newest);
         string[] signs =
-            ["\"PORT\"", "\"enableServiceLinks\":false", "\"seconds\":30", RolloutOrder.StopFirstAnnotation];
+            ["\"PORT\"", "\"enableServiceLinks\":false", "\"seconds\":30", StopFirst.Annotation];
 
         await releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(next, [], "", Migrates: false)), Stop);
         Assert.StartsWith("Adopting the defaults of 0.4:\n  Processes get no variables", output.ToString());
@@ -99,7 +99,7 @@ public sealed class AppDefaultsTests
         var old = Shop.WithDefaults(DefaultsTable.Find("0.3")!);
         var failed = Shop with { PreviousDefaults = old.Defaults };
         var worker = failed.DeploymentOf("worker", old.DeploymentOf("worker", null));
-        Assert.False(RolloutOrder.StopsFirst(old.DeploymentOf("worker", worker)));
+        Assert.False(StopsFirst(old.DeploymentOf("worker", worker)));
     }
 
     [Theory]
@@ -132,4 +132,7 @@ public sealed class AppDefaultsTests
         Assert.All(files, path => Assert.DoesNotMatch(
             @"V0\d|Legacy|""0\.\d+""|[dD]efaults\.Rows", Regex.Replace(Repository.Read(path), "//.*", "")));
     }
+
+    private static bool StopsFirst(JsonObject deployment) =>
+        deployment.Text("metadata", "annotations", StopFirst.Annotation) == "true";
 }

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Kinds.Secrets;
@@ -158,6 +159,35 @@ public sealed class AppReleaserTests
         Assert.Equal("Recreate", app.Api.Find(key)!.ToDocument().Text("spec", "strategy", "type"));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_release_and_its_revert_leave_the_replicas_to_an_autoscaler(bool fails)
+    {
+        var app = new App();
+        await app.ReleaseAsync("one", "worker");
+        var key = app.Releaser.Store.KeyOf(Deployment.Resource, "shop-worker");
+        app.Api.Patch(key, JsonNode.Parse("""{"spec": {"replicas": 4, "minReadySeconds": 0}}""")!.AsObject());
+        app.RunPods();
+        var counts = new List<int>();
+        app.AfterWrite = written =>
+        {
+            if (written != key) return;
+            counts.Add(app.Api.Find(key)!.As<Deployment>().Replicas);
+            app.Api.Patch(key, JsonNode.Parse("""{"spec": {"replicas": 5}}""")!.AsObject());
+            app.RunPods();
+        };
+        app.Client.Reject = (_, written) => fails && written.Resource == IngressView.Resource && counts.Contains(5)
+            ? ApiErrors.Forbidden(written.Resource, written.Name, "rejected") : null;
+
+        var failure = await Record.ExceptionAsync(() => app.ReleaseAsync("two", "worker"));
+
+        Assert.Equal(fails, failure is not null);
+        Assert.Equal([4, 5], counts.Distinct());
+        Assert.Equal(Enumerable.Repeat(fails ? "one" : "two", 5),
+            app.Api.All<Pod>().Select(pod => pod.Spec.Containers[0].Image));
+    }
+
     [Fact]
     public async Task A_host_of_another_namespace_is_rejected_before_anything_changes()
     {
@@ -285,7 +315,7 @@ public sealed class AppReleaserTests
             ],
             Specs().Except(before).Order(StringComparer.Ordinal));
         Assert.All(before.Except(Specs()), removed => Assert.Matches(@"^shop-store\.strategy|readinessProbe", removed));
-        Assert.DoesNotContain(RolloutOrder.StopFirstAnnotation, app.Api.Dump());
+        Assert.DoesNotContain(StopFirst.Annotation, app.Api.Dump());
 
         // Pods that each release creates anew keep the old defaults too, unlike those of a new app.
         var next = (await app.Releaser.Store.CurrentAsync(Stop)).Version;
@@ -341,6 +371,12 @@ public sealed class AppReleaserTests
 
         public Task<AppRelease> ReleaseAsync(string image, string worker) => Releaser.ReleaseAsync(
             () => Task.FromResult(new ReleaseRequest(VersionOf(image, worker), new() { [image] = "eA==" }, "")), Stop);
+
+        public void RunPods()
+        {
+            _stage.Run("wait 0");
+            _stage.Run("run all");
+        }
 
         public async Task<string> StateAsync()
         {

@@ -24,9 +24,10 @@ internal sealed class DatabaseRig
 
     private readonly DatabaseRunner _runner;
 
-    public DatabaseRig(int seed = 1)
+    /// <param name="apiTime">A running clock, without which the API never flushes Lease renewals.</param>
+    public DatabaseRig(int seed = 1, TimeProvider? apiTime = null)
     {
-        Api = new(Time) { VersionFloor = 8 };
+        Api = new(apiTime ?? Time) { VersionFloor = 8 };
         Postgres = new(Api, new Random(seed));
         _runner = new(Api, Postgres.ExecAsync, Time);
         Api.Create(StorageClass.Resource, TestPipeline.Parse(

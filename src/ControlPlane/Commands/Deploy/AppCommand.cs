@@ -86,12 +86,16 @@ internal sealed class AppCommand(Terminal terminal)
         };
         return Define(command, async (app, parsed, stop) =>
         {
-            var number = parsed.GetValue(release) is { } text ? NumberOf(text) : (int?)null;
+            var number = ReleaseNumberOf(parsed.GetValue(release));
             var releaser = await app.ReleaserAsync(stop);
             await app.AnnounceAsync(await releaser.RollBackAsync(number, stop, parsed.GetValue(keep)), stop);
         });
+    }
 
-        static int NumberOf(string text) => int.TryParse(text.TrimStart('v'), out var number) ? number
+    private static int? ReleaseNumberOf(string? text)
+    {
+        if (text is null) return null;
+        return int.TryParse(text.TrimStart('v'), out var number) ? number
             : throw new InputException($"\"{text}\" is not a release such as v3");
     }
 
@@ -186,15 +190,16 @@ internal sealed class AppCommand(Terminal terminal)
 
     private Command Promote()
     {
+        var release = Optional("RELEASE", "Such as v3 (default: the current one)");
         var to = new Option<string>("--to") { Description = "Target namespace", HelpName = "NS", Required = true };
         var host = new HostOption("NAME.NS.localhost");
         var all = new Option<bool>("--all-settings")
         {
             Description = "Also replace the target's own settings, such as memory and replicas",
         };
-        return Define(new("promote", "Release the current image in another namespace.") { to, host, all },
-            (app, parsed, stop) =>
-                AppChanges.PromoteAsync(app, parsed.GetValue(to)!, host.Get(parsed), parsed.GetValue(all), stop));
+        return Define(new("promote", "Release the current image in another namespace.") { release, to, host, all },
+            (app, parsed, stop) => AppChanges.PromoteAsync(app, ReleaseNumberOf(parsed.GetValue(release)),
+                parsed.GetValue(to)!, host.Get(parsed), parsed.GetValue(all), stop));
     }
 
     private Command Remote()
