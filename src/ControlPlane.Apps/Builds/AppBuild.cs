@@ -62,7 +62,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     public async Task RunAsync(
         AppVersion app, string command, DirectoryLayer source, Stream output, CancellationToken stop)
     {
-        if (app.Defaults.BuildsJvm) command = JavaHome + command;
+        command = JavaHome + command;
         var cache = await CacheAsync(app, stop);
         await using var input = await source.OpenTarAsync(stop);
         terminal.Out.WriteLine($"{Process}: running");
@@ -125,8 +125,7 @@ internal sealed class AppBuild(Cluster cluster, AppStore store, Terminal termina
     {
         var user = app.UserId is > 0 and var own ? own : DefaultUserId;
         var settings = AppSettings.Empty.WithProcess(Process, app.Settings.Build.Resources);
-        var defaults = app.Defaults with { RequestsResources = true };
-        var pod = (app with { Settings = settings, UserId = user, Defaults = defaults }).IdlePod(Process, lifetime);
+        var pod = (app with { Settings = settings, UserId = user }).IdlePod(Process, lifetime);
         var spec = pod.ObjectOrNew("spec");
         var container = pod.Items("spec", "containers").Single();
 

@@ -76,7 +76,7 @@ internal sealed class AppImageBuilder(
         var basis = Basis ??= await bases.ChooseAsync();
         var baseName = bases.Describe(basis);
         app = app with { Flags = new Dictionary<string, string>(app.Flags) { [DeployFlags.Base] = baseName } };
-        var user = app.UserId ?? (app.Defaults.ChoosesUser ? DefaultUserOf(basis, app.Port) : null);
+        var user = app.UserId ?? DefaultUserOf(basis, app.Port);
         publisher.Owner = (int)(user ?? 0);
         var source = await PackAsync(baseName, files, stop);
         var unbuilt = Finish(basis, source, isHome: user > 0);
@@ -84,7 +84,7 @@ internal sealed class AppImageBuilder(
 
         async Task<BuiltApp> BuildAsync()
         {
-            if (!app.Defaults.ReusesDependencies || !InstallsApart(plan, request.Directory))
+            if (!InstallsApart(plan, request.Directory))
             {
                 return Finish(basis, await RunAsync(plan.BuildScript, source), isHome: true);
             }

@@ -72,7 +72,9 @@ internal sealed class BaseImages(
     {
         if (current is null) return false;
         if (current.Flags.TryGetValue(DeployFlags.Base, out var last)) return last.Split(' ')[0] == plan.From;
-        return !current.Defaults.RecordsBaseImage
+
+        // Otherwise the image was prebuilt, unless its release is older than both flags.
+        return !current.Flags.ContainsKey(DefaultsMarkers.Flag)
             && current.Flags.GetValueOrDefault(DeployPlanner.FromFlag) == plan.From;
     }
 

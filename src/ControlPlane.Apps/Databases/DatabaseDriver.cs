@@ -22,7 +22,7 @@ using ControlPlane.Platform;
 namespace ControlPlane.Apps.Databases;
 
 /// <summary>
-/// Requests an operation from the controller, and follows it. Where the cluster or the caller's role lacks the kind, it
+/// Requests an operation from the controller, and follows it. Where the caller's role lacks the kind, it
 /// runs the same planner itself (ADR 244).
 /// </summary>
 internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, CancellationToken stop)
@@ -37,7 +37,7 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
 
     private AppStore Store => context.Store;
 
-    /// <summary>Returns null also if the cluster lacks the kind, or the caller may not read it.</summary>
+    /// <summary>Returns null also if the caller may not read it.</summary>
     public static async Task<DatabaseServer?> FindAsync(AppStore store, string name, CancellationToken stop)
     {
         try

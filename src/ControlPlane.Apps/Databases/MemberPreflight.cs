@@ -49,8 +49,8 @@ internal sealed class MemberPreflight(ReleaseContext context, DatabaseObjects da
         }
         catch (ApiException denied) when (denied.Status.Code == 403)
         {
-            throw new UserException("below version level 7, the first deploy with databases.postgres.replicas: 3 "
-                + $"creates a Role, and so needs the role admin in {store.Namespace}. {denied.Message}");
+            throw new UserException("the first deploy with databases.postgres.replicas: 3 needs the permission to "
+                + $"write databaseservers, which the role edit has, in {store.Namespace}. {denied.Message}");
         }
     }
 

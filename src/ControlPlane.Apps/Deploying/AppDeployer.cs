@@ -3,6 +3,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Builds;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Operations;
@@ -43,7 +44,10 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var current = last?.Version;
         if (current is not null && AppDefinition.HasOnlyImage(request)) definition = definition.InheritFrom(current);
         var settings = definition.Settings;
-        var planner = await NewPlannerAsync(store, files.Paths, definition, current, stop);
+        var previous = await store.ListAsync(Deployment.Resource, stop);
+        var isAdopted = current?.IsAdopted ?? previous.Any(old => DefaultsMarkers.PredatesReleases(old.ToDocument()));
+        if (isAdopted && request.Image is null) AdoptedApps.RequireChoices(settings);
+        var planner = NewPlanner(store, files.Paths, definition, current?.Flags ?? FlagsIn(previous));
         var plan = Complete(planner.Plan(), definition, files.Paths);
         Report(plan, files);
         var givenPort = plan.Flags.GetValueOrDefault(DeployPlanner.PortFlag);
@@ -57,7 +61,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
             Hosts = settings.Hosts,
             Settings = settings,
             UserId = settings.UserId,
-            Defaults = planner.Defaults,
+            IsAdopted = isAdopted && request.Image is not null,
         }.WithHosts(request.Hosts);
 
         var mirrors = ImagePush.ParseMirrors(request.Registries);
@@ -102,6 +106,11 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
             plan.Report.Add($"No Procfile or {Appfile.FileName} here: keeping the app's processes and settings");
         }
 
+        if (definition is { IsInherited: false, Settings.NamesDefaults: true })
+        {
+            plan.Warnings.Add($"{Appfile.FileName}: defaults has no effect, because all apps have the same; remove it");
+        }
+
         // Only now is it known whether there is a web process to have settings.
         if (!plan.Processes.ContainsKey(Procfile.Web)) Appfile.Read(directory, plan.Processes.Keys);
         return plan;
@@ -135,25 +144,19 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         }
     }
 
-    private async Task<DeployPlanner> NewPlannerAsync(
-        AppStore store, List<string> files, AppDefinition definition, AppVersion? current, CancellationToken stop)
+    private DeployPlanner NewPlanner(
+        AppStore store, List<string> files, AppDefinition definition, IReadOnlyDictionary<string, string> flags)
     {
-        var previous = await store.ListAsync(Deployment.Resource, stop);
-        var before = current?.Defaults ?? DefaultsMarkers.OfDeployments(previous);
-        var defaults = definition.Settings.Defaults ?? before ?? DefaultsTable.Newest;
-
-        // Otherwise the release prints these lines.
-        if (request.IsDryRun) terminal.Error.WriteLines(DefaultsTable.DescribeChanges(before ?? defaults, defaults));
-        var stored = current?.Flags
-            ?? (previous is [var first, ..] ? first.As<Deployment>().Metadata.Annotations : null);
-        stored ??= new Dictionary<string, string>();
-        var project = new Project(request.Directory, files) { Defaults = defaults };
+        var project = new Project(request.Directory, files);
         return new(request, project, definition.Processes, definition.Settings)
         {
-            Stored = stored,
+            Stored = flags,
             Namespace = store.Namespace,
         };
     }
+
+    private static IReadOnlyDictionary<string, string> FlagsIn(IReadOnlyList<ResourceObject> deployments) =>
+        (deployments is [var first, ..] ? first.As<Deployment>().Metadata.Annotations : null) ?? [];
 
     // The standard output of a dry run has only the objects, so that it can be piped to `apply`.
     private void Report(DeployPlan plan, FileSelection files)

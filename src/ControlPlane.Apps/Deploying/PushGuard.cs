@@ -34,8 +34,7 @@ internal static class PushGuard
         }
 
         // The deployed setting comes first, because a stale commit may predate it.
-        var isEnforced = current.Version.Settings.IsFastForwardOnly ?? pushed.IsFastForwardOnly
-            ?? current.Version.Defaults.IsFastForwardOnly;
+        var isEnforced = current.Version.Settings.IsFastForwardOnly ?? pushed.IsFastForwardOnly ?? true;
         var problem = $"this push does not contain the commit of {release}";
         if (!isEnforced) return $"{problem}; to reject such pushes, set `fastForwardOnly: true` in {Appfile.FileName}";
         throw new UserException($"{problem}; merge that commit first, or replace it with `git push --force`");

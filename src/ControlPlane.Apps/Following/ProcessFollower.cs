@@ -127,8 +127,7 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
     }
 
     // Once a migration runs, its own deadline replaces --timeout.
-    private bool HasOwnLimit(Pod? migration) => migration?.Status.Phase is not (null or PodPhase.Pending)
-        && app.MigrationSecondsFor(context.Timeout) is not null;
+    private static bool HasOwnLimit(Pod? migration) => migration?.Status.Phase is not (null or PodPhase.Pending);
 
     private async Task<List<Pod>> PodsOfAsync(string process, CancellationToken stop)
     {

@@ -17,8 +17,8 @@ internal sealed record PodReply(int? Status, string Text)
 }
 
 /// <summary>
-/// Repeats the <see cref="StartupRequest"/> of new pods from the client, to fail early and show the response, and
-/// because older agents do not send it (ADR 170). Not thread-safe.
+/// Repeats the <see cref="StartupRequest"/> of new pods from the client, to fail early and show the response
+/// (ADR 170). Not thread-safe.
 /// </summary>
 /// <param name="hasHealthPath">Whether the app has a readiness probe on the request's path.</param>
 internal sealed class ResponseCheck(PodRequester? send, bool hasHealthPath, TimeProvider time) : IAsyncDisposable

@@ -61,10 +61,7 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
         }
 
         var files = job.Image is null ? await FileSelection.SelectAsync(request, stop) : new([], []);
-
-        // A job has no stored defaults, so the same command must keep choosing the same build.
-        var defaults = DefaultsTable.Newest with { ChoosesBuildByProcesses = false };
-        var project = new Project(job.Directory, files.Paths) { Defaults = defaults };
+        var project = new Project(job.Directory, files.Paths);
         var plan = JobPlanner.Plan(request, project, definition);
         if (job.Image is null) terminal.Error.WriteLines(plan.Report);
         terminal.Error.WriteLines(plan.Warnings.Concat(files.Warnings).Select(warning => $"warning: {warning}"));

@@ -202,9 +202,6 @@ internal static class JobManifest
         var inputs = request.Inputs.Select(
             (input, index) => KeyValuePair.Create($"input-{index}", new TaskSource(input.Job, Uid: "")));
         if (request.Inputs.Count > 0) annotations[TaskSource.Inputs] = TaskSource.FormatInputs(inputs);
-
-        // An agent of an earlier release would start the task without the files.
-        template.ObjectOrNew("spec")["nodeSelector"] = new JsonObject { [TaskSource.NodeLabel] = "true" };
     }
 
     private static void SetLostAfter(JsonObject template, TimeSpan time)
@@ -252,7 +249,7 @@ internal static class JobManifest
         SetVariable(container, "OUTPUT_DIR", OutputPath);
         SetVariable(container, "PYTHONUNBUFFERED", "1");
 
-        // For PyTorch's cache. An agent of an earlier release adds no entry to the passwd file.
+        // For PyTorch's cache.
         SetVariable(container, "USER", "job");
         if (!image.HasHome) SetVariable(container, "HOME", "/tmp");
         SetVariable(container, "PET_NPROC_PER_NODE", $"{Math.Max(1, request.Gpus)}");

@@ -12,7 +12,7 @@ internal static class JobPlanner
     public static DeployPlan Plan(DeployRequest request, Project project, AppDefinition definition)
     {
         var (processes, settings) = definition;
-        var planner = new DeployPlanner(request, project, processes, settings);
+        var planner = new DeployPlanner(request, project, processes, settings) { IsForJob = true };
         if (request.Image is not null || settings.Build.Command is not null) return planner.Plan();
         var hasCondaBase = (request.From ?? settings.From)?.Split(':')[0] == ResearchRecipe.CondaImage;
         var recipe = ResearchRecipe.Detect(project, wantsConda: hasCondaBase && settings.RequestsBuild);

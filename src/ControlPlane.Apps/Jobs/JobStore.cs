@@ -70,8 +70,7 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
     public async Task<Job> SubmitAsync(JsonObject document, CancellationToken stop)
     {
         var companions = JobManifest.CompanionsOf(document);
-        var skips = document.At("metadata", "annotations", JobMarkers.SkippedIndexes) is not null;
-        var isStaged = skips || companions.Count > 0;
+        var isStaged = companions.Count > 0;
         document.ObjectOrNew("spec")["suspend"] = isStaged;
         if (isStaged) document.Metadata().ObjectOrNew("annotations")[JobMarkers.Submitting] = "true";
 
@@ -87,7 +86,6 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
                 await Client.CreateAsync(resource, Namespace, JsonBytes.Of(companion), WriteQuery.Default, stop);
             }
 
-            if (skips) await RequireSkippingAsync(job, stop);
             var resume = new JsonObject { ["spec"] = new JsonObject { ["suspend"] = false } };
             resume.Metadata()["annotations"] = new JsonObject { [JobMarkers.Submitting] = null };
             var resumed = (await Client.MergePatchAsync(job.ToKey(), resume, stop)).As<Job>();
@@ -137,14 +135,6 @@ internal sealed record JobStore(IResourceClient Client, string Namespace)
         ["name"] = job.Metadata.Name,
         ["uid"] = job.Metadata.Uid,
     };
-
-    // A leader of an earlier release would run every index.
-    private async Task RequireSkippingAsync(Job job, CancellationToken stop)
-    {
-        var synced = await WaitAsync(job, now => now.Status.Conditions.Length > 0, stop);
-        if (synced.Status.Succeeded > 0) return;
-        throw new UserException("the cluster has not accepted the choice of indexes; upgrade its servers to 0.6");
-    }
 
     private Task<Job> WaitAsync(Job job, Func<Job, bool> isDone, CancellationToken stop) => Poll.UntilAsync(
         () => Client.GetAsync<Job>(Namespace, job.Metadata.Name, stop), isDone, PollInterval, ControllerTimeout,

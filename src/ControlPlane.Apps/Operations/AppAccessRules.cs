@@ -180,13 +180,9 @@ internal static class AppAccessRules
         return isText && page != "" ? page : throw new InputException($"--page: {file} must be HTML in UTF-8");
     }
 
-    /// <summary>Has the server confirm that all proxies would apply a rule. Changes nothing.</summary>
-    private static async Task RequireAsync(AppStore store, string kind, CancellationToken stop)
-    {
-        var result = await EditAsync(store, all => all[IngressPolicy.RequireAnnotation] = kind, stop, isDryRun: true);
-        if (result.At("metadata", "annotations", IngressPolicy.RequireAnnotation) is null) return;
-        throw new UserException("the cluster is of an earlier release, which would ignore this rule; upgrade it first");
-    }
+    /// <summary>Has the server confirm that the built-in ingress would apply a rule. Changes nothing.</summary>
+    private static Task<JsonObject> RequireAsync(AppStore store, string kind, CancellationToken stop) =>
+        EditAsync(store, all => all[IngressPolicy.RequireAnnotation] = kind, stop, isDryRun: true);
 
     private static Task<JsonObject> EditRedirectsAsync(
         AppStore store, Action<List<string>> edit, CancellationToken stop) =>

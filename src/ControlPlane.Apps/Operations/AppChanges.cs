@@ -160,9 +160,9 @@ internal static partial class AppChanges
                 Port = Promotion.PortOf(source.Version, current),
                 Settings = copiesAll ? source.Version.Settings : Promotion.Merge(source.Version, current),
                 UserId = source.Version.UserId,
+                IsAdopted = source.Version.IsAdopted,
             };
             var config = await target.Store.ConfigAsync(null, stop);
-            version = version.WithDefaults(source.Version.Settings.Defaults ?? current.Defaults);
             version = AppSchedules.ForPromotion(version, source.Version);
             var replaced = (await target.Store.ReleasesAsync(stop)).LastOrDefault()?.Version;
             version = DatabaseCarryOver.ForPromotion(
@@ -176,10 +176,8 @@ internal static partial class AppChanges
         async Task<AppVersion> FirstAsync()
         {
             var existing = await target.Store.ListAsync(Deployment.Resource, stop);
-            if (DefaultsMarkers.OfDeployments(existing) is not { } defaults) return source.Version;
-            var first = source.Version.WithDefaults(defaults);
             var hasOwnSettings = existing.Any(old => DefaultsMarkers.PredatesReleases(old.ToDocument()));
-            return hasOwnSettings ? first with { Settings = AppSettings.Empty } : first;
+            return hasOwnSettings ? source.Version with { Settings = AppSettings.Empty } : source.Version;
         }
     }
 

@@ -6,17 +6,13 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
-using ControlPlane.Cli;
 using ControlPlane.Cli.Follow;
 using ControlPlane.Client.Http;
 using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 
-/// <summary>
-/// <c>controlplane app logs</c>. Where a server or an agent is too old to have a log history, it reads the current
-/// pods through <c>pods/log</c>.
-/// </summary>
+/// <summary><c>controlplane app logs</c>.</summary>
 internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, LogFormat format)
 {
     // Half of the searches that a node runs for one namespace.
@@ -25,30 +21,10 @@ internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, 
     private static readonly string[] BuiltInSources =
         [HistoryQuery.Router, HistoryQuery.Deploy, ProcessSettings.Run, "build"];
 
-    // By pod and restart count, because each restart has a log of its own.
-    private readonly Dictionary<(string Pod, int Run), Task> _streams = [];
-    private long? _tail = query.Tail;
-
     public async Task PrintAsync(CancellationToken stop)
     {
-        var printer = new HistoryPrinter(app.Terminal, ReadAsync, format)
-        {
-            OnOldNodes = nodes => OpenPodsAsync(nodes, stop),
-            OnEmpty = () => RequireSourceAsync(stop),
-        };
-        try
-        {
-            await printer.PrintAsync(query, follows, stop);
-        }
-        catch (ApiException error) when (HistoryPrinter.IsUnavailable(error) && printer.LineCount == 0)
-        {
-            await RequireSourceAsync(stop);
-            await Poll.UntilAsync(async () =>
-            {
-                await OpenPodsAsync(null, stop);
-                return !follows;
-            }, TimeSpan.FromSeconds(1), Timeout.InfiniteTimeSpan, TimeProvider.System, stop);
-        }
+        var printer = new HistoryPrinter(app.Terminal, ReadAsync, format) { OnEmpty = () => RequireSourceAsync(stop) };
+        await printer.PrintAsync(query, follows, stop);
     }
 
     private IAsyncEnumerable<HistoryLine> ReadAsync(HistoryQuery wanted, CancellationToken stop)
@@ -141,44 +117,4 @@ internal sealed class AppLogs(AppSession app, HistoryQuery query, bool follows, 
         where pod.Status.Phase != PodPhase.Pending && status.Name == (query.Source ?? status.Name)
         where query.Source is not null || status.Name == pod.Metadata.Labels?.GetValueOrDefault(AppLabels.Process)
         select (pod, status);
-
-    /// <param name="nodes">Null for all.</param>
-    private async Task OpenPodsAsync(IReadOnlySet<string>? nodes, CancellationToken stop)
-    {
-        foreach (var (pod, status) in await ContainersAsync(stop))
-        {
-            if (nodes?.Contains(pod.Spec.NodeName ?? "") == false) continue;
-            var run = (pod.Metadata.Uid, status.RestartCount);
-            if (!_streams.TryGetValue(run, out var stream))
-            {
-                _streams[run] = stream = CopyAsync(pod.Metadata.Name, status.Name, stop);
-            }
-
-            if (!follows || stream.IsFaulted) await stream;
-        }
-
-        // The tail applies only to the past. Containers that start later are printed from their first line.
-        _tail = null;
-    }
-
-    private async Task CopyAsync(string pod, string container, CancellationToken stop)
-    {
-        try
-        {
-            var request = new LogQuery(container, follows, Timestamps: true, TailLines: _tail);
-            using var log = new StreamReader(await app.Cluster.Logs.OpenAsync(app.Store.Namespace, pod, request, stop));
-            var prefix = app.Terminal.Colorize($"{pod} |", Color.Cyan);
-            while (await log.ReadLineAsync(stop) is { } line)
-            {
-                var parsed = LogFormat.ParsePodLine(line, pod, container);
-                if ((parsed.Time != default && !query.Covers(parsed.Time)) || !query.Matches(parsed.Text)) continue;
-                if (format.IsJson) app.Terminal.Out.WriteJsonLine(LogFormat.ToJson(parsed));
-                else app.Terminal.Out.Unescaped.WriteLine($"{prefix} {(format.HasTimestamps ? line : parsed.Text)}");
-            }
-        }
-        catch (Exception failure) when (failure is IOException or ApiException { Status.Code: not 403 })
-        {
-            app.Terminal.Error.WriteLine($"warning: cannot read the log of pod/{pod}: {failure.Message}");
-        }
-    }
 }

@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
@@ -127,22 +126,14 @@ internal static class AppReports
     public static UserException NoProcess(string name, IEnumerable<string> known) =>
         new($"there is no process \"{name}\"; use one of: {string.Join(", ", known)}");
 
-    /// <returns>Null if the servers or the proxies are too old, or another controller serves the Ingress.</returns>
+    /// <returns>Null if another controller serves the Ingress, or the caller may not read the Service.</returns>
     private static async Task<ServiceTraffic?> TrafficOfAsync(AppSession app, CancellationToken stop)
     {
-        try
-        {
-            var path = ServiceTraffic.Path
-                + QueryString.Of(("namespace", app.Store.Namespace), ("service", app.Store.Name));
-            var body = await app.Cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop)
-                .OrNullIfNotFound();
-            return body is null ? null : ServiceTraffic.Of(JsonNode.Parse(body));
-        }
-        catch (ApiException unknown) when (unknown.Status.Code == 403)
-        {
-            // An older server denies a path that it does not know to all but administrators.
-            return null;
-        }
+        var path = ServiceTraffic.Path
+            + QueryString.Of(("namespace", app.Store.Namespace), ("service", app.Store.Name));
+        var body = await DatabaseReport.OrNullAsync(
+            app.Cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop));
+        return body is null ? null : ServiceTraffic.Of(JsonNode.Parse(body));
     }
 
     private static async Task<JsonObject> StatusOfAsync(AppStore store, CancellationToken stop)

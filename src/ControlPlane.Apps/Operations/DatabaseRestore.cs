@@ -15,8 +15,8 @@ using ControlPlane.Platform;
 namespace ControlPlane.Apps.Operations;
 
 /// <summary>
-/// Requests a restore, whose steps are the planner's. Only for a role that may not request, and below version
-/// level 8, does the client archive the last commits and check the result itself.
+/// Requests a restore, whose steps are the planner's. Only for a role that may not request does the client archive
+/// the last commits and check the result itself.
 /// </summary>
 internal sealed class DatabaseRestore(DatabaseSession database, CancellationToken stop)
 {
@@ -75,8 +75,7 @@ internal sealed class DatabaseRestore(DatabaseSession database, CancellationToke
         var claim = await Store.Client.FindAsync<PersistentVolumeClaim>(Store.Namespace, database.Claim, stop);
         if (claim is null) return true;
         var name = DatabaseObjects.NameOf(Store.Name, database.Engine);
-        return await DatabaseDriver.MayRequestAsync(Store, name, request, stop)
-            && await BackupHistories.AreRestoresCheckedAsync(App.Cluster, stop);
+        return await DatabaseDriver.MayRequestAsync(Store, name, request, stop);
     }
 
     private async Task RestoreLaterVersionAsync(DatabaseRequest request)

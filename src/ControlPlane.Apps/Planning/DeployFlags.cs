@@ -2,7 +2,7 @@ using ControlPlane.Apps.Versions;
 
 namespace ControlPlane.Apps.Planning;
 
-/// <summary>What a release's flags record about its origin. Older clients keep flags that they do not know.</summary>
+/// <summary>What a release's flags record about its origin.</summary>
 internal static class DeployFlags
 {
     /// <summary><c>KEY@DIGEST</c> of the image without its source, if the packages have a layer of their own.</summary>

@@ -27,7 +27,8 @@ internal sealed partial class DeployPlanner(
 
     public string Namespace { get; init; } = "default";
 
-    public AppDefaults Defaults => project.Defaults;
+    /// <summary>A job stores no method, so its choice of a Dockerfile must not depend on its command.</summary>
+    public bool IsForJob { get; init; }
 
     private string? CustomBuild => settings.Build.Command;
 
@@ -86,14 +87,14 @@ internal sealed partial class DeployPlanner(
     private bool YieldsToDockerfile(AppStack stack, BuildRecipe recipe)
     {
         if (Stored.ContainsKey(FromFlag)) return false;
-        if (!Defaults.ChoosesBuildByProcesses) return stack == AppStack.Jvm;
+        if (IsForJob) return stack == AppStack.Jvm;
         var lacksWeb = MainCommand is null && (recipe.WebProblem ?? recipe.WebWarning) is not null;
         return !settings.RequestsBuild && (lacksWeb || ProcessWarnings.OfMissingPrograms(stack, processes).Any());
     }
 
     private bool MayBuildJvm(bool isBaseGiven)
     {
-        if (!Defaults.BuildsJvm || (CustomBuild is not null && MainCommand is null)) return false;
+        if (CustomBuild is not null && MainCommand is null) return false;
         if (!isBaseGiven || MainCommand is null) return true;
 
         // A given image is often a JRE, for a jar that is already built.
@@ -116,7 +117,7 @@ internal sealed partial class DeployPlanner(
     // Such a project often has a package.json for its assets.
     private bool IsInOtherLanguage(AppStack? stack)
     {
-        if (!Defaults.PrefersOtherLanguages || CustomBuild is not null) return false;
+        if (CustomBuild is not null) return false;
         if (stack is not null && stack != AppStack.Node) return false;
         if (Stored.GetValueOrDefault(MethodFlag) == AppStack.Node.Name) return false;
         var startsNode = AppStack.Node.Programs.Contains(AppStack.ProgramOf(MainCommand ?? ""));
@@ -183,24 +184,22 @@ internal sealed partial class DeployPlanner(
         if (web is not null) report.Add($"web: {web}");
         if (script.Length == 0) report.Add("No build: the files are deployed as they are");
         else if (CustomBuild is not null) report.Add($"Building with build.command of {Appfile.FileName}");
-        var problems = new List<string>();
-        if (WorkspaceProblem(stack) is { } incomplete) problems.Add(incomplete);
-        if (web is not null && recipe!.WebProblem is { } unfit) problems.Add(unfit);
+        if (WorkspaceProblem(stack) is { } incomplete) throw new InputException(incomplete);
+        if (web is not null && recipe!.WebProblem is { } unfit) throw new InputException(unfit);
         if (!isGiven && recipe?.Version.Problem is { } unknown)
         {
-            problems.Add($"{unknown}; write a version number there, or set from in {Appfile.FileName}");
+            throw new InputException($"{unknown}; write a version number there, or set from in {Appfile.FileName}");
         }
 
-        // An app that already runs with such a problem must still be able to deploy.
-        if (problems.Count > 0 && Defaults.RejectsProjectProblems) throw new InputException(problems[0]);
-        if (web is not null && recipe!.WebWarning is { } tolerated) problems.Add(tolerated);
-        if (stack is not null && recipe is not null) problems.AddRange(WarningsOf(stack, recipe, isGiven));
+        var warnings = new List<string>();
+        if (web is not null && recipe!.WebWarning is { } tolerated) warnings.Add(tolerated);
+        if (stack is not null && recipe is not null) warnings.AddRange(WarningsOf(stack, recipe, isGiven));
         return new(web is null ? processes : WithWeb(web), flags, from, script)
         {
             Defaults = recipe?.Defaults ?? [],
             Variables = CustomBuild is null ? recipe?.Variables ?? [] : [],
             Report = report,
-            Warnings = [.. problems, .. project.Warnings, .. IgnoredFiles(used, hasRecipe: recipe is not null)],
+            Warnings = [.. warnings, .. project.Warnings, .. IgnoredFiles(used, hasRecipe: recipe is not null)],
             Dependencies = CustomBuild is null ? recipe?.Dependencies : DeclaredStep(script),
             IsDetected = !isGiven,
             ServedPrefixes = web is null ? [] : recipe!.ServedPrefixes,
@@ -245,11 +244,8 @@ internal sealed partial class DeployPlanner(
     {
         if (CustomBuild is not null || Workspace.Around(request.Directory, stack) is not { } workspace) return null;
         if ((workspace.Sibling ?? workspace.LockFile) is not { } missing) return null;
-        var problem = $"{workspace.Member} is part of a workspace, and its build would lack {missing}; deploy the "
+        return $"{workspace.Member} is part of a workspace, and its build would lack {missing}; deploy the "
             + "workspace's root, with a Procfile or --command that starts this member";
-
-        // The installer would fetch whatever a public registry has under the sibling's name.
-        return workspace.Sibling is null ? problem : throw new InputException(problem);
     }
 
     private List<string> IgnoredFiles(List<string> used, bool hasRecipe)
@@ -273,7 +269,6 @@ internal sealed partial class DeployPlanner(
     private AppStack? StackFor(string command, bool isBaseGiven)
     {
         var wantsBuild = settings.RequestsBuild;
-        if (!Defaults.DetectsBuild && !wantsBuild) return null;
         var present = AppStack.All.Where(stack => stack != AppStack.Static && stack.Detect(project) is not null);
 
         // A base image that the user has chosen has the tools of the last build, and maybe no others.
@@ -314,7 +309,7 @@ internal sealed partial class DeployPlanner(
     private bool WasBaseGiven()
     {
         if (Stored.GetValueOrDefault(IsFromDetectedFlag) is { } isDetected) return isDetected == "false";
-        if (!Defaults.DetectsBuild || CustomBuild is not null) return true;
+        if (CustomBuild is not null) return true;
         return !DefaultsMarkers.LooksDetected(Stored.GetValueOrDefault(FromFlag));
     }
 
@@ -336,7 +331,7 @@ internal sealed partial class DeployPlanner(
     {
         var flags = new Dictionary<string, string> { [MethodFlag] = method };
         if ((request.Port ?? Stored.GetValueOrDefault(PortFlag)) is { } port) flags[PortFlag] = port;
-        DefaultsMarkers.SetFlag(flags, Defaults);
+        flags[DefaultsMarkers.Flag] = DefaultsMarkers.Current;
         if (request.Push is { } push) flags[DeployFlags.Commit] = push.Commit;
         return flags;
     }

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Apps.Settings;
 
 namespace ControlPlane.Apps.Recipes;
 
@@ -62,15 +61,12 @@ internal static class NodeRecipe
 
         steps.Add(manager.Install);
         if (build is not null) steps.Add($"{manager.Name} run {build}");
-        var (start, problem) = StartOf(project, package, manager, project.Defaults, hasBuild: build is not null);
-        var newest = StartOf(project, package, manager, DefaultsTable.Newest, hasBuild: build is not null);
-        var advice = start == newest.Command ? null
-            : $"a new app would run {newest.Command ?? "the built site"} instead; set defaults in {Appfile.FileName}";
+        var (start, problem) = StartOf(project, package, manager, hasBuild: build is not null);
 
         // Astro writes a file for each page, so an unknown path is a 404.
-        var hasPages = NodeServer.DependsOn(package, "astro") && project.Defaults.ServesBuildOutput;
+        var hasPages = NodeServer.DependsOn(package, "astro");
         var serveSite = hasPages ? ServeSite.Replace(" --single", "") : ServeSite;
-        var image = $"node:{version.Tag ?? "lts"}{project.Defaults.ImageVariant}";
+        var image = $"node:{version.Tag ?? "lts"}";
         var isSite = start is null && build is not null;
         return new($"Node.js with {manager.Name}", image, string.Join('\n', steps))
         {
@@ -78,7 +74,6 @@ internal static class NodeRecipe
             Version = version,
             WebCommand = isSite ? serveSite : start,
             WebProblem = problem,
-            WebWarning = problem is null ? newest.Problem ?? advice : null,
             WebSetup = isSite ? SiteServer : "",
             ServedPrefixes = isSite ? ["public/", "static/", "dist/", "build/", "out/", "_site/"] : [],
             Defaults = ["NODE_ENV=production"],
@@ -90,21 +85,18 @@ internal static class NodeRecipe
 
     // Without a command, web serves the files that the build writes.
     private static (string? Command, string? Problem) StartOf(
-        Project project, JsonNode? package, PackageManager manager, AppDefaults defaults, bool hasBuild)
+        Project project, JsonNode? package, PackageManager manager, bool hasBuild)
     {
         var script = package.TextOrNull("scripts", "start");
 
         // NestJS's start script compiles the project each time.
         var hasCompiledStart = script?.Contains("nest start") == true && package.Text("scripts", "start:prod") != "";
-        if (hasCompiledStart && hasBuild && defaults.RecognizesNodePrograms)
-        {
-            return ($"{manager.Name} run start:prod", null);
-        }
+        if (hasCompiledStart && hasBuild) return ($"{manager.Name} run start:prod", null);
 
         var start = script is null ? MainOf(project, package) : $"{manager.Name} start";
-        var development = NodeServer.FindDevelopmentServer(package, defaults.RecognizesNodePrograms, out var isAlone);
+        var development = NodeServer.FindDevelopmentServer(package, out var isAlone);
         var isReplaceable = start is null || (development is not null && isAlone);
-        if (!isReplaceable || !hasBuild || !defaults.ServesBuildOutput)
+        if (!isReplaceable || !hasBuild)
         {
             if (development is null) return (start, null);
             return (start, $"the start script \"{Excerpt.Of(development, 80)}\" runs a development server; name the "
@@ -112,7 +104,7 @@ internal static class NodeRecipe
         }
 
         if (NodeServer.OfBuild(package) is { } server) return (server, null);
-        var framework = defaults.RecognizesNodePrograms ? NodeServer.FindServerFramework(package) : null;
+        var framework = NodeServer.FindServerFramework(package);
         if (framework is null) return (null, null);
         return (null, $"a project with {framework} needs a server, and no command for it was detected; use the "
             + "framework's adapter for Node.js, or name the command in a Procfile");

@@ -26,12 +26,10 @@ internal static partial class NodeServer
 
     /// <summary>Returns the <c>start</c> script if it runs a development server, and otherwise null.</summary>
     /// <param name="isAlone">Whether the script starts nothing else, so that the build's result can replace it.</param>
-    /// <param name="inAnySpelling">If false, only a program's bare name counts, at most one script away.</param>
-    public static string? FindDevelopmentServer(JsonNode? package, bool inAnySpelling, out bool isAlone)
+    public static string? FindDevelopmentServer(JsonNode? package, out bool isAlone)
     {
-        var script = ExpandScripts(package, package.Text("scripts", "start"), inAnySpelling ? ScriptDepthMax : 1);
+        var script = ExpandScripts(package, package.Text("scripts", "start"), ScriptDepthMax);
         isAlone = !SeveralPrograms().IsMatch(script);
-        if (!inAnySpelling) return DevelopmentServer().IsMatch(script) ? script : null;
         var words = script.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries).Select(ProgramOf);
         var plain = string.Join(' ', words);
         return DevelopmentServer().IsMatch(plain) || OtherSpelling().IsMatch(plain) ? script : null;

@@ -35,7 +35,7 @@ internal static class ProcessWarnings
     {
         var expanded = NodeServer.ExpandScripts(project.ReadJson("package.json"), command);
         var asStart = new JsonObject { ["scripts"] = new JsonObject { ["start"] = expanded } };
-        if (NodeServer.FindDevelopmentServer(asStart, inAnySpelling: true, out _) is not { } server) yield break;
+        if (NodeServer.FindDevelopmentServer(asStart, out _) is not { } server) yield break;
         yield return $"web: \"{Excerpt.Of(server, 80)}\" runs a development server; name the command for production, "
             + "or remove this one to serve what the build script writes";
     }

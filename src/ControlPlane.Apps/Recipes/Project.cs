@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
-using ControlPlane.Apps.Settings;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Platform;
 
@@ -19,8 +18,6 @@ internal sealed class Project(string directory, IReadOnlyList<string> paths)
     private readonly HashSet<string> _paths = [.. paths];
 
     public IReadOnlyList<string> Paths => paths;
-
-    public AppDefaults Defaults { get; init; } = DefaultsTable.Newest;
 
     /// <summary>The commands of the processes, one on each line. They show what the build must write.</summary>
     public string Commands { get; set; } = "";

@@ -99,7 +99,7 @@ internal static class PythonRecipe
             ("pyproject.toml", pyproject.TextOrNull("project", "requires-python")),
             ("pyproject.toml", pyproject.TextOrNull("tool", "poetry", "dependencies", "python")));
         var command = $"{BuildRecipe.NativeCache}\n{Functions}\n{install}";
-        var image = $"python:{version.Tag ?? "3"}{project.Defaults.ImageVariant}";
+        var image = $"python:{version.Tag ?? "3"}";
         var recipe = new BuildRecipe($"Python with {tool}", image, command)
         {
             Files = files,
@@ -119,7 +119,7 @@ internal static class PythonRecipe
         if (project.Has("uv.lock"))
         {
             return ("uv", project.Existing("pyproject.toml", "uv.lock"),
-                Locked("uv", $"{Check("uv lock --locked")}\n{UvSync}"));
+                Locked("uv", $"uv lock --locked\n{UvSync}"));
         }
 
         if (project.Has("poetry.lock"))
@@ -131,16 +131,13 @@ internal static class PythonRecipe
         if (project.Has("Pipfile.lock"))
         {
             return ("Pipenv", project.Existing("Pipfile", "Pipfile.lock"),
-                Locked("pipenv", $"{(project.Has("Pipfile") ? Check("pipenv verify") : "")}\npipenv sync"));
+                Locked("pipenv", $"{(project.Has("Pipfile") ? "pipenv verify" : "")}\npipenv sync"));
         }
 
         if (project.Has("pyproject.toml")) return ("pip", ["pyproject.toml"], InstallProjectOrDependencies);
 
         // django-admin startproject writes no list of dependencies.
         return DjangoRecipe.Matches(project) ? ("pip", [], "pip_install django") : null;
-
-        string Check(string command) => !project.Defaults.RejectsProjectProblems
-            ? $"{command} || echo 'warning: the lock file is out of date; installing only what it lists'" : command;
     }
 
     private static string Locked(string tool, string install) =>

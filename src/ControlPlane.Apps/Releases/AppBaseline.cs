@@ -4,18 +4,16 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 
 namespace ControlPlane.Apps.Releases;
 
 /// <summary>An app before a release: what the next version inherits, and what it is compared with.</summary>
 /// <param name="Ingress">Null if the app has none.</param>
-/// <param name="Defaults">Null for a new app.</param>
 /// <param name="Config">The base64 values that the app runs with.</param>
 /// <param name="Saved">Those of the editable Secret, which a user may have changed since.</param>
 internal sealed record AppBaseline(
-    JsonObject? Ingress, bool SpeaksHttp1, AppDefaults? Defaults, JsonObject Config, JsonObject Saved)
+    JsonObject? Ingress, bool SpeaksHttp1, MissingDefaults Missing, JsonObject Config, JsonObject Saved)
 {
     /// <summary>The claims that the current release mounts.</summary>
     public IReadOnlyList<string> Claims { get; init; } = [];
@@ -26,8 +24,8 @@ internal sealed record AppBaseline(
         var ingress = (await store.ListAsync(IngressView.Resource, stop)).FirstOrDefault(one => one.Name == store.Name);
         var service = (await store.ListAsync(Service.Resource, stop)).FirstOrDefault(one => one.Name == store.Name);
         var protocols = (service?.ToDocument()).Items("spec", "ports").Select(port => port.Text("appProtocol"));
-        var defaults = current?.Defaults
-            ?? DefaultsMarkers.OfDeployments(await store.ListAsync(Deployment.Resource, stop));
+        var missing = current is not null ? DefaultsMarkers.OfRelease(current)
+            : DefaultsMarkers.OfDeployments(await store.ListAsync(Deployment.Resource, stop));
         var saved = await store.ConfigAsync(null, stop);
         var config = saved;
         try
@@ -40,22 +38,18 @@ internal sealed record AppBaseline(
         }
 
         var speaksHttp1 = !protocols.Any(protocol => protocol is "kubernetes.io/h2c" or "h2c" or "grpc");
-        return new(ingress?.ToDocument(), speaksHttp1, defaults, config, saved)
+        return new(ingress?.ToDocument(), speaksHttp1, missing, config, saved)
         {
             Claims = [.. current?.Claims ?? []],
         };
     }
 
     /// <summary>Adds to a version what depends on the app's state.</summary>
-    public AppVersion Complete(AppVersion version) => version with
+    public AppVersion Complete(AppVersion version) => DefaultsMarkers.WithCurrent(version) with
     {
-        PreviousDefaults = Defaults,
+        Missing = Missing,
         CheckedHost = SpeaksHttp1 ? HostsAfter(version).FirstOrDefault("localhost") : null,
     };
-
-    /// <summary>Describes how a release changes the app's defaults.</summary>
-    public IEnumerable<string> DefaultsChangesTo(AppVersion version) =>
-        DefaultsTable.DescribeChanges(Defaults ?? version.Defaults, version.Defaults);
 
     /// <summary>Describes how a release changes the hosts, variables and volumes. It never shows a value.</summary>
     public IEnumerable<string> ChangesTo(AppVersion version, JsonObject config)

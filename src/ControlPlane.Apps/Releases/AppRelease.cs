@@ -57,9 +57,9 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
             ["configSecret"] = Version.ConfigSecret,
             ["settings"] = Version.Settings.Document.DeepClone(),
             ["runAsUser"] = Version.UserId,
-            [DefaultsMarkers.FirstRowKey] = DefaultsMarkers.LacksFirstRow(Version.Defaults),
+            [DefaultsMarkers.AdoptedKey] = Version.IsAdopted,
             ["headless"] = Version.IsHeadless,
-            [DefaultsMarkers.SecondRowKey] = DefaultsMarkers.LacksSecondRow(Version.Defaults),
+            [DefaultsMarkers.LegacyKey] = Version.HasLegacyDefaults,
         };
         if (Time.Length > 0) json["time"] = Time;
         return json;
@@ -86,7 +86,8 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
             Settings = new(data.Object("settings") ?? []),
             UserId = data.Number("runAsUser"),
             IsHeadless = data.Flag("headless") == true,
-            Defaults = DefaultsMarkers.OfRelease(data),
+            IsAdopted = data.Flag(DefaultsMarkers.AdoptedKey) == true,
+            HasLegacyDefaults = data.Flag(DefaultsMarkers.LegacyKey) ?? true,
         };
 
         Dictionary<string, string> Map(string name) =>

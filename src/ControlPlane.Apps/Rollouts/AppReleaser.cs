@@ -55,9 +55,7 @@ internal sealed class AppReleaser(ReleaseContext context)
             await failures.BeginAsync(AppRelease.ObjectNameOf(Store.Name, number), stop);
             var baseline = await AppBaseline.ReadAsync(Store, current?.Version, stop);
             await RestoreEnvSecretAsync(baseline.Saved, stop);
-            context.Out.WriteLines(baseline.DefaultsChangesTo(request.Version));
             request = request with { Version = baseline.Complete(request.Version) };
-            request = request with { Version = await CheckWaiver.ApplyAsync(context, request.Version, stop) };
             await AppRollout.ValidateAsync(Store, request.Version, stop);
             var databases = new DatabaseProvisioner(context, held);
             request = await databases.ProvideAsync(request, current?.Version, stop);

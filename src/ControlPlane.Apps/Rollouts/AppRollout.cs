@@ -81,7 +81,6 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
             await CreateAsync(IngressView.Resource, App.IngressOf(null), stop);
         }
 
-        WarnOfAvoidableOutage();
         await RollOutAsync([.. App.LongRunning], App.DeploymentOf, stop);
         _isReady = true;
     }
@@ -167,15 +166,6 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
 
         bool WasAvailable(Deployment deployment) => deployment.Replicas > 0 && previous.Any(old =>
             old.Name == deployment.Metadata.Name && old.As<Deployment>().Status.AvailableReplicas > 0);
-    }
-
-    private void WarnOfAvoidableOutage()
-    {
-        var web = previous.FirstOrDefault(one => one.Key == KeyOf(Procfile.Web))?.ToDocument();
-        if (App.Defaults.OverlapsOnSharedVolumes || web.Text("spec", "strategy", "type") != "Recreate") return;
-        if (App.WithDefaults(DefaultsTable.Newest).VolumeUseOf(Procfile.Web, web) != VolumeUse.Shared) return;
-        context.Error.WriteLine("warning: web is down during a release, although its replicas share their volume; "
-            + $"to roll them, set `defaults: {DefaultsTable.Rows[^1].Release}` in {Appfile.FileName}");
     }
 
     private async Task MigrateAsync(CancellationToken stop)

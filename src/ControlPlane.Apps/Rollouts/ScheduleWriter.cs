@@ -61,11 +61,7 @@ internal static class ScheduleWriter
             job =>
             {
                 if (job is null) throw new UserException($"cronjob/{name} was deleted during the release; try again");
-
-                // A server of 0.4 leaves the new schedule of a lost client suspended.
-                var isUnfinished = PendingRecord.Read(job)?.Action == PendingAction.NewSchedule;
-                var next = isUnfinished && action is CopySchedule ? PendingAction.NewSchedule : action;
-                return held.WithPending(job, release.ObjectName, next);
+                return held.WithPending(job, release.ObjectName, action);
             }, stop);
     }
 

@@ -84,11 +84,8 @@ internal sealed class VolumeProvisioner(ReleaseContext context, AppVersion app)
         var wanted = volume.IsBackupDisabled ? null : volume.BackupSchedule ?? kept;
         if (wanted is null && !volume.IsBackupDisabled && !DisposableClaims.Includes(claim.Metadata))
         {
-            var isLocal = await Store.IsLocalAsync(claim, stop);
-            var remedy = $"give it `backup: \"{SettingDefaults.VolumeBackup}\"` or false in {Appfile.FileName}";
-            if (!isLocal) WarnOfNoBackup(volume, "its class is not local; back it up there, and set `backup: false`");
-            else if (!app.Defaults.BacksUpVolumes) WarnOfNoBackup(volume, remedy);
-            else wanted = SettingDefaults.VolumeBackup;
+            if (await Store.IsLocalAsync(claim, stop)) wanted = SettingDefaults.VolumeBackup;
+            else WarnOfNoBackup(volume, "its class is not local; back it up there, and set `backup: false`");
         }
 
         try

@@ -7,7 +7,6 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
@@ -137,10 +136,8 @@ internal static class AppUrl
         }
     }
 
-    // Servers of earlier releases use an annotation instead of events.
     private static async Task<string?> StatusOfAsync(Cluster cluster, JsonObject ingress, CancellationToken stop)
     {
-        if (ingress.TextOrNull("metadata", "annotations", ExposedStatus.Annotation) is { } status) return status;
         try
         {
             var events = await cluster.Client.ListAsync(Event.Resource, new(ingress.Text("metadata", "namespace"),

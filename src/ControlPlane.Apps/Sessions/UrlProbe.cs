@@ -48,7 +48,7 @@ internal sealed record UrlProbe(Uri Url, string? Problem, bool IsRefuted = false
                     };
             }
 
-            // With another controller or an older proxy, the status code is all that there is to check.
+            // With another controller, the status code is all that there is to check.
             return code == 308 && url.Scheme == "http"
                 && response.Headers.Location is { IsAbsoluteUri: true, Scheme: "https" } next && next.Host == url.Host
                 ? await SendAsync(next, address, pods, stop)

@@ -28,8 +28,8 @@ internal sealed record AppSettings(JsonObject Document)
         SettingRule.Mapping(ScheduleSettings.Section),
         SettingRule.Names("include"),
         new("fastForwardOnly", value => value.Flag() is not null, "true or false"),
-        new("defaults", value => DefaultsTable.Find(value.ToString()) is not null,
-            $"one of {string.Join(", ", DefaultsTable.Rows.Select(row => row.Release))}"),
+        new("defaults", value => value.ToString() is ['0', '.', >= '3' and <= '7'],
+            "removed, because all apps have the same defaults"),
     ];
 
     public static AppSettings Empty => new(new JsonObject());
@@ -51,11 +51,11 @@ internal sealed record AppSettings(JsonObject Document)
     /// <summary>Patterns of the files that go into the image although they look like secrets.</summary>
     public IReadOnlyList<string> Include => Document.Texts("include");
 
-    /// <summary>Whether a push must contain the deployed commit. Null for the app's default.</summary>
+    /// <summary>Whether a push must contain the deployed commit. Null if it is not set.</summary>
     public bool? IsFastForwardOnly => Document.Flag("fastForwardOnly");
 
-    /// <summary>The defaults that the file adopts, or null to keep the app's.</summary>
-    public AppDefaults? Defaults => DefaultsTable.Find(Document.At("defaults")?.ToString());
+    /// <summary>Whether the file has the key <c>defaults</c>, which has no effect.</summary>
+    public bool NamesDefaults => Document.ContainsKey("defaults");
 
     /// <summary>Whether the file has the key <c>build</c>, even without a value.</summary>
     public bool RequestsBuild => Document.ContainsKey(BuildSettings.Section);

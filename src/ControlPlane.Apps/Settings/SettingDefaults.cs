@@ -2,8 +2,7 @@ namespace ControlPlane.Apps.Settings;
 
 /// <summary>
 /// The values of the settings that an Appfile leaves out. Releases do not store them, so changing one changes existing
-/// apps. Those of databases are in <c>DatabaseObjects</c>, and those that differ
-/// between apps in <see cref="AppDefaults"/>.
+/// apps. Those of databases are in <c>DatabaseObjects</c>.
 /// </summary>
 internal static class SettingDefaults
 {

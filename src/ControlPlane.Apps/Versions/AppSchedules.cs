@@ -49,11 +49,7 @@ internal static class AppSchedules
         // With the process label, `app logs` shows the runs.
         var pod = app.OneOffTemplate(name, settings.Command);
         pod.Metadata().ObjectOrNew("labels")[AppLabels.Process] = name;
-        if (app.Defaults.DrainWaitsForRuns && settings.Retries is null or 0)
-        {
-            pod.Metadata().ObjectOrNew("annotations")[FinishBeforeDrain.Annotation] = "true";
-        }
-
+        MarkForDrain(settings, pod);
         var jobTemplate = spec.ObjectOrNew("jobTemplate");
         jobTemplate.ObjectOrNew("spec")["template"] = pod;
         foreach (var labeled in (JsonObject[])[job, jobTemplate, pod])
@@ -63,17 +59,35 @@ internal static class AppSchedules
             labels[AppLabels.Schedule] = name;
         }
 
-        ApplyLimits(app, settings, job, jobTemplate);
+        ApplyLimits(settings, job, jobTemplate);
         return job;
     }
 
-    private static void ApplyLimits(AppVersion app, ScheduleSettings settings, JsonObject job, JsonObject jobTemplate)
+    /// <summary>Adds the marks for drains and for changes of the clocks to a CronJob, and changes no limit.</summary>
+    public static void AddMarks(ScheduleSettings settings, JsonObject job)
+    {
+        var jobTemplate = job.ObjectOrNew("spec").ObjectOrNew("jobTemplate");
+        MarkForDrain(settings, jobTemplate.ObjectOrNew("spec").ObjectOrNew("template"));
+        if (!HasFixedLocalTime(settings)) return;
+        job.Metadata().ObjectOrNew("annotations")[CronClock.ClockChangesAnnotation] ??= CronClock.Once;
+        var annotations = jobTemplate.Metadata().ObjectOrNew("annotations");
+        var applied = annotations.Text(AppliedAnnotation).Split(',', StringSplitOptions.RemoveEmptyEntries);
+        annotations[AppliedAnnotation] = string.Join(',', applied.Union([ClockChanges]));
+    }
+
+    private static void MarkForDrain(ScheduleSettings settings, JsonObject pod)
+    {
+        if (settings.Retries > 0) return;
+        pod.Metadata().ObjectOrNew("annotations")[FinishBeforeDrain.Annotation] ??= "true";
+    }
+
+    private static void ApplyLimits(ScheduleSettings settings, JsonObject job, JsonObject jobTemplate)
     {
         var before = jobTemplate.Text("metadata", "annotations", AppliedAnnotation).Split(',');
         var applied = new List<string>();
         Apply(Retries, "backoffLimit", settings.Retries, byDefault: 0);
         Apply(Timeout, "activeDeadlineSeconds", settings.TimeoutSeconds, SettingDefaults.ScheduleSeconds);
-        if (app.Defaults.RunsSchedulesOnce && HasFixedLocalTime(settings))
+        if (HasFixedLocalTime(settings))
         {
             job.Metadata().ObjectOrNew("annotations")[CronClock.ClockChangesAnnotation] ??= CronClock.Once;
             applied.Add(ClockChanges);

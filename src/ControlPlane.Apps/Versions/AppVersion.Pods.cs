@@ -53,7 +53,7 @@ internal sealed partial record AppVersion
     private JsonObject NewTemplate(string process)
     {
         var container = new JsonObject { ["name"] = process };
-        if (Defaults.RequestsResources) AddDefaultRequests(container);
+        AddDefaultRequests(container);
         if (process == Procfile.Web) container["readinessProbe"] = WebProbes.NewProbe(path: null);
 
         // As PID 1, a process without a handler would ignore SIGTERM.
@@ -61,7 +61,7 @@ internal sealed partial record AppVersion
         if (process == Procfile.Web) WebDrain.Set(spec, container, Settings.Of(process));
 
         // An app named "server" would give all others SERVER_PORT=tcp://…, which they may read as a setting.
-        if (!Defaults.HasServiceLinks) spec["enableServiceLinks"] = false;
+        spec["enableServiceLinks"] = false;
         return new()
         {
             ["metadata"] = new JsonObject
@@ -83,12 +83,12 @@ internal sealed partial record AppVersion
         var annotations = template.Metadata().ObjectOrNew("annotations");
         annotations[VersionAnnotation] = VersionOf(process);
         var applied = settings.Document?.DeepClone().AsObject() ?? [];
-        applied[DefaultsMarkers.FirstRowKey] = DefaultsMarkers.LacksFirstRow(Defaults);
+        applied[DefaultsMarkers.AdoptedKey] = IsAdopted;
         annotations[SettingsAnnotation] = applied.ToJsonString();
         container["image"] = Image;
-        if (PreviousDefaults is { } before) ChangeDefaults(template.ObjectOrNew("spec"), container, process, before);
+        AddMissingDefaults(template.ObjectOrNew("spec"), container, process);
         SetConfig(container);
-        SetUser(template.ObjectOrNew("spec"), container);
+        SetUser(template.ObjectOrNew("spec"), container, old);
         ApplySettings(template.ObjectOrNew("spec"), container, settings, old);
         SetFilledVolumes(annotations, settings, old);
         ProcessCommand.Set(container, Processes[process], Launcher);
@@ -96,13 +96,13 @@ internal sealed partial record AppVersion
         {
             // As on Heroku, code that all processes share can read it.
             var port = Port == 0 ? UnusedPort : Port;
-            if (Defaults.HasPortInAllProcesses) ContainerEdits.SetItem(container, "env", "PORT", "value", $"{port}");
+            ContainerEdits.SetItem(container, "env", "PORT", "value", $"{port}");
             return;
         }
 
         WebDrain.Update(template.ObjectOrNew("spec"), container, settings, old);
         WebProbes.Set(annotations, container, settings, old, CheckedHost);
-        WebProbes.SetRestart(annotations, Defaults.RestartsHungWeb);
+        WebProbes.SetRestart(annotations);
         if (Port == 0) annotations[DynamicPorts.Annotation] = PortName;
         else annotations.Remove(DynamicPorts.Annotation);
         ContainerEdits.SetItem(container, "env", "PORT", "value", Port == 0 ? null : JsonValue.Create($"{Port}"));
@@ -111,28 +111,21 @@ internal sealed partial record AppVersion
     }
 
     // The annotation may also name volumes that a user has added.
-    private void SetFilledVolumes(JsonObject annotations, ProcessSettings settings, ProcessSettings old)
+    private static void SetFilledVolumes(JsonObject annotations, ProcessSettings settings, ProcessSettings old)
     {
-        if (!Defaults.FillsVolumes && PreviousDefaults?.FillsVolumes != true) return;
-        var own = settings.Volumes.Where(volume => Defaults.FillsVolumes && volume.Claim is null);
+        var own = settings.Volumes.Where(volume => volume.Claim is null);
         var names = annotations.Text(AgentAnnotations.FillVolumes).Split(',', StringSplitOptions.RemoveEmptyEntries)
             .Except(old.Volumes.Select(volume => volume.Name)).Union(own.Select(volume => volume.Name)).ToList();
         if (names.Count == 0) annotations.Remove(AgentAnnotations.FillVolumes);
         else annotations[AgentAnnotations.FillVolumes] = string.Join(',', names);
     }
 
-    // Applies only the defaults that differ, so that a user's edits of the others stay.
-    private void ChangeDefaults(JsonObject pod, JsonObject container, string process, AppDefaults before)
+    // Each is added only once, so that a user's later edit stays.
+    private void AddMissingDefaults(JsonObject pod, JsonObject container, string process)
     {
-        if (Defaults.RequestsResources && !before.RequestsResources) AddDefaultRequests(container);
-        if (Defaults.HasServiceLinks != before.HasServiceLinks) pod["enableServiceLinks"] = Defaults.HasServiceLinks;
-        if (process == Procfile.Web && Defaults.HasLongDrain != before.HasLongDrain)
-        {
-            WebDrain.ChangeDefault(pod, container, Settings.Of(process), Defaults.HasLongDrain);
-        }
-
-        var losesPort = before.HasPortInAllProcesses && !Defaults.HasPortInAllProcesses;
-        if (process != Procfile.Web && losesPort) ContainerEdits.SetItem(container, "env", "PORT", "value", null);
+        if (Missing.Requests) AddDefaultRequests(container);
+        if (Missing.NoServiceLinks) pod["enableServiceLinks"] = false;
+        if (Missing.LongDrain && process == Procfile.Web) WebDrain.Lengthen(pod, container, Settings.Of(process));
     }
 
     // A limit without a request is the request too.
@@ -163,9 +156,9 @@ internal sealed partial record AppVersion
     }
 
     // The user follows the image, because it owns /app. A container's own runAsUser takes precedence.
-    private void SetUser(JsonObject pod, JsonObject container)
+    private void SetUser(JsonObject pod, JsonObject container, ProcessSettings old)
     {
-        if (UserId is null && !Defaults.ChoosesUser && PreviousDefaults?.ChoosesUser != true) return;
+        if (UserId is null && IsAdopted && old.Document.Flag(DefaultsMarkers.AdoptedKey) != false) return;
         SetUser(pod, container, UserId);
     }
 

@@ -52,11 +52,14 @@ internal sealed partial record AppVersion(
     /// <summary>The UID that owns <c>/app</c> and runs the processes, or null to leave it to the image.</summary>
     public long? UserId { get; init; }
 
-    /// <summary>Must match the marker in <see cref="Flags"/>. <see cref="WithDefaults"/> changes both.</summary>
-    public AppDefaults Defaults { get; init; } = DefaultsTable.Newest;
+    /// <summary>Whether its image predates recipes and users: it was not built, and runs as root.</summary>
+    public bool IsAdopted { get; init; }
 
-    /// <summary>The defaults of the existing Deployments, or null if they are the same. Not stored.</summary>
-    public AppDefaults? PreviousDefaults { get; init; }
+    /// <summary>Whether it was released with service links, and with workers that overlap.</summary>
+    public bool HasLegacyDefaults { get; init; }
+
+    /// <summary>What the existing Deployments get with this version. Not stored.</summary>
+    public MissingDefaults Missing { get; init; }
 
     /// <summary>The host that checks of <c>web</c> ask for, or null for no check. Not stored.</summary>
     public string? CheckedHost { get; init; }
@@ -78,13 +81,6 @@ internal sealed partial record AppVersion(
         [var only] => this with { Host = only, Hosts = [] },
         _ => this with { Host = null, Hosts = given },
     };
-
-    public AppVersion WithDefaults(AppDefaults defaults)
-    {
-        var flags = new Dictionary<string, string>(Flags);
-        DefaultsMarkers.SetFlag(flags, defaults);
-        return this with { Defaults = defaults, Flags = flags };
-    }
 
     public string NameOf(string process) => $"{Name}-{process}";
 
@@ -128,22 +124,13 @@ internal sealed partial record AppVersion(
         yield return IngressOf(null);
     }
 
-    /// <summary>Returns how long a migration may run from its start, or null if the timeout includes that.</summary>
-    public long? MigrationSecondsFor(TimeSpan timeout)
-    {
-        if (Settings.Of(Procfile.Release).TimeoutSeconds is { } chosen) return chosen;
-        var timeoutSeconds = (long)Math.Ceiling(timeout.TotalSeconds);
-        return Defaults.HasMigrationLimit ? Math.Clamp(timeoutSeconds, SettingDefaults.MigrationSeconds, int.MaxValue)
-            : null;
-    }
-
     /// <summary>Returns how a process will use its volumes while it replaces the pods of a Deployment.</summary>
     /// <param name="running">Null if the process is new.</param>
     public VolumeUse VolumeUseOf(string process, JsonObject? running)
     {
         var settings = Settings.Of(process);
         if (settings.Volumes.Count == 0) return VolumeUse.None;
-        if (process != Procfile.Web || !Defaults.OverlapsOnSharedVolumes) return VolumeUse.Exclusive;
+        if (process != Procfile.Web) return VolumeUse.Exclusive;
         if (running is null) return settings.Replicas > 1 ? VolumeUse.Shared : VolumeUse.Exclusive;
         var old = AppliedSettingsOf(running);
         var isScaledDown = settings.Replicas != old.Replicas && settings.Replicas < 2;
@@ -160,18 +147,16 @@ internal sealed partial record AppVersion(
         SetVersion(template, Procfile.Release);
 
         // A pod's deadline counts from its start, and a Job's from its creation.
-        var runSeconds = MigrationSecondsFor(timeout);
-        if (runSeconds is not null) template["spec"]!["activeDeadlineSeconds"] = runSeconds;
-        if (runSeconds is not null && Settings.Of(Procfile.Release).TimeoutSeconds is null)
-        {
-            DefaultDeadline.Mark(template);
-        }
-
+        var timeoutSeconds = (long)Math.Ceiling(timeout.TotalSeconds);
+        var chosen = Settings.Of(Procfile.Release).TimeoutSeconds;
+        var runSeconds = chosen ?? Math.Clamp(timeoutSeconds, SettingDefaults.MigrationSeconds, int.MaxValue);
+        template["spec"]!["activeDeadlineSeconds"] = runSeconds;
+        if (chosen is null) DefaultDeadline.Mark(template);
         return NewObject("batch/v1", "Job", NameOf(Procfile.Release), Procfile.Release, new()
         {
             // A failed migration needs a person, not a retry.
             ["backoffLimit"] = 0,
-            ["activeDeadlineSeconds"] = (long)Math.Ceiling(timeout.TotalSeconds) + (runSeconds ?? 0),
+            ["activeDeadlineSeconds"] = timeoutSeconds + runSeconds,
             ["template"] = template,
         });
     }
@@ -191,14 +176,9 @@ internal sealed partial record AppVersion(
         var annotations = deployment.Metadata().ObjectOrNew("annotations");
         foreach (var (key, value) in Flags) annotations[key] = value;
         if (existing is null) annotations["controlplane.dev/rollback-on-failure"] = "true";
-        if (existing is null && process != Procfile.Web && Defaults.StopsWorkersFirst)
+        if (process != Procfile.Web && (existing is null || Missing.StopFirst))
         {
-            annotations[StopFirst.Annotation] = "true";
-        }
-
-        if (existing is not null && process != Procfile.Web)
-        {
-            RolloutOrder.UpdateStopFirst(annotations, PreviousDefaults ?? Defaults, Defaults);
+            annotations[StopFirst.Annotation] ??= "true";
         }
 
         RolloutOrder.SetStrategy(deployment, VolumeUseOf(process, existing));

@@ -1,27 +1,29 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
-using ControlPlane.Apps.Settings;
 
 namespace ControlPlane.Apps.Versions;
 
+/// <summary>The defaults that an app's Deployments lack, because only a new Deployment gets them by itself.</summary>
+internal readonly record struct MissingDefaults(bool Requests, bool NoServiceLinks, bool StopFirst, bool LongDrain);
+
 /// <summary>
-/// Decodes and encodes the stored markers of an app's defaults. The two oldest rows of <see cref="DefaultsTable"/> have
-/// a marker each, and all later ones share <see cref="Flag"/>. An older client drops only the markers that it does not
-/// know, so each is decoded independently. Pure.
+/// Reads the markers with which releases before 0.8 stored an app's own set of defaults. A release writes those of the
+/// last such set, without which a client of 0.7 would give the app older defaults. Pure.
 /// </summary>
 internal static class DefaultsMarkers
 {
-    /// <summary>Names the app's newest row, unless that has a marker of its own.</summary>
+    /// <summary>The release of the app's defaults. Absent before 0.5.</summary>
     public const string Flag = AppVersion.FlagAnnotationPrefix + "defaults";
 
-    /// <summary>True, in a release and in a pod template's settings, if the app lacks the first row.</summary>
-    public const string FirstRowKey = "adopted";
+    /// <summary>The value of <see cref="Flag"/> that every release writes.</summary>
+    public const string Current = "0.7";
 
-    /// <summary>True or absent, in a release, if the app lacks the second row.</summary>
-    public const string SecondRowKey = "legacyDefaults";
+    /// <summary>Stores <see cref="AppVersion.IsAdopted"/>, in a release and in a pod template's settings.</summary>
+    public const string AdoptedKey = "adopted";
 
-    private const int OwnMarkerCount = 2;
+    /// <summary>Stores <see cref="AppVersion.HasLegacyDefaults"/> in a release. Absent means true.</summary>
+    public const string LegacyKey = "legacyDefaults";
 
     private static readonly string[] DefaultImagesOfV03 =
     [
@@ -29,53 +31,32 @@ internal static class DefaultsMarkers
         "busybox",
     ];
 
-    /// <param name="release">The content of <c>release.json</c>.</param>
-    public static AppDefaults OfRelease(JsonNode? release) => Decode(
-        lacksFirstRow: release.Flag(FirstRowKey) == true,
-        lacksSecondRow: release.Flag(SecondRowKey) ?? true,
-        release.TextOrNull("flags", Flag));
+    public static MissingDefaults OfRelease(AppVersion version) =>
+        Decode(version.IsAdopted, version.HasLegacyDefaults, version.Flags.ContainsKey(Flag));
 
-    /// <summary>Returns the defaults of an app without a release, or null if it has no Deployment either.</summary>
-    public static AppDefaults? OfDeployments(IEnumerable<ResourceObject> stored)
+    /// <summary>For an app without a release.</summary>
+    public static MissingDefaults OfDeployments(IEnumerable<ResourceObject> stored)
     {
         var deployments = stored.Select(one => one.ToDocument()).ToList();
-        if (deployments.Count == 0) return null;
         var hasLinks = deployments.Exists(one => one.Flag("spec", "template", "spec", "enableServiceLinks") != false);
-        var flag = deployments[0].TextOrNull("metadata", "annotations", Flag);
-        return Decode(lacksFirstRow: deployments.Exists(PredatesReleases), lacksSecondRow: hasLinks, flag);
+        var hasFlag = deployments.TrueForAll(one => one.At("metadata", "annotations", Flag) is not null);
+        return Decode(deployments.Exists(PredatesReleases), hasLinks, hasFlag);
     }
+
+    /// <summary>Returns the version with the markers of today's defaults.</summary>
+    public static AppVersion WithCurrent(AppVersion version) => version with
+    {
+        HasLegacyDefaults = false,
+        Flags = new Dictionary<string, string>(version.Flags) { [Flag] = Current },
+    };
 
     /// <summary>Returns whether a Deployment is older than its app's first release.</summary>
     public static bool PredatesReleases(JsonObject deployment) =>
-        AppVersion.AppliedSettingsOf(deployment).Document.Flag(FirstRowKey) ?? true;
+        AppVersion.AppliedSettingsOf(deployment).Document.Flag(AdoptedKey) ?? true;
 
     /// <summary>Guesses whether a deploy chose a base image itself, for a release that does not record it.</summary>
     public static bool LooksDetected(string? image) => DefaultImagesOfV03.Contains(image);
 
-    public static bool LacksFirstRow(AppDefaults defaults) => !defaults.Rows.Contains(DefaultsTable.Rows[0]);
-
-    public static bool LacksSecondRow(AppDefaults defaults) => !defaults.Rows.Contains(DefaultsTable.Rows[1]);
-
-    /// <summary>Sets or removes <see cref="Flag"/>.</summary>
-    public static void SetFlag(Dictionary<string, string> flags, AppDefaults defaults)
-    {
-        var newest = defaults.Rows.Except(DefaultsTable.Rows.Take(OwnMarkerCount)).LastOrDefault();
-        if (newest is null) flags.Remove(Flag);
-        else flags[Flag] = newest.Release;
-    }
-
-    private static AppDefaults Decode(bool lacksFirstRow, bool lacksSecondRow, string? flag)
-    {
-        var rows = new List<DefaultsRow>();
-        if (!lacksFirstRow) rows.Add(DefaultsTable.Rows[0]);
-        if (!lacksSecondRow) rows.Add(DefaultsTable.Rows[1]);
-        if (flag is null) return DefaultsTable.Combine(rows);
-
-        var named = DefaultsTable.Find(flag);
-        rows.AddRange((named ?? DefaultsTable.Newest).Rows.Skip(OwnMarkerCount));
-
-        // A later release's row changes nothing here, but this client must write its name back.
-        if (named is null) rows.Add(new DefaultsRow(flag, same => same, []));
-        return DefaultsTable.Combine(rows);
-    }
+    private static MissingDefaults Decode(bool isAdopted, bool isLegacy, bool hasFlag) =>
+        new(Requests: isAdopted && !hasFlag, NoServiceLinks: isLegacy, StopFirst: isLegacy, LongDrain: !hasFlag);
 }

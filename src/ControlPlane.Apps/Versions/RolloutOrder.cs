@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Apps.Settings;
 
 namespace ControlPlane.Apps.Versions;
 
@@ -11,28 +9,9 @@ internal static class RolloutOrder
     // Records that a deploy has chosen the strategy for a volume, so that a user's later choice stays.
     private const string RecreateAnnotation = "controlplane.dev/recreate-for-volume";
 
-    // Records that adopted defaults have added stop-first. Reverting a failed release restores only the template, so
-    // the next release needs this to tell that annotation from a user's.
-    private const string ByDefaultsAnnotation = "controlplane.dev/stop-first-by-defaults";
-
     /// <summary>Old pods stop only after new ones are ready, so a version that fails costs no capacity.</summary>
     public static JsonNode Overlapping() =>
         JsonNode.Parse("""{"rollingUpdate": {"maxUnavailable": 0, "maxSurge": "100%"}}""")!;
-
-    /// <summary>Makes an existing worker follow a change of its app's defaults.</summary>
-    public static void UpdateStopFirst(JsonObject annotations, AppDefaults before, AppDefaults after)
-    {
-        if (!after.StopsWorkersFirst)
-        {
-            var wasAdded = annotations.Remove(ByDefaultsAnnotation);
-            if (wasAdded || before.StopsWorkersFirst) annotations.Remove(StopFirst.Annotation);
-        }
-        else if (!before.StopsWorkersFirst && !annotations.ContainsKey(StopFirst.Annotation))
-        {
-            annotations[StopFirst.Annotation] = "true";
-            annotations[ByDefaultsAnnotation] = "true";
-        }
-    }
 
     /// <summary>Chooses the strategy for the process's volumes, unless a user has edited it.</summary>
     public static void SetStrategy(JsonObject deployment, VolumeUse use)

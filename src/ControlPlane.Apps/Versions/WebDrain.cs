@@ -31,19 +31,18 @@ internal static class WebDrain
         static long AddedFor(long delay) => delay > ShortSeconds ? delay : 0;
     }
 
-    /// <summary>Keeps a user's hook, and the delay of an earlier release, unless <c>drain</c> has changed.</summary>
+    /// <summary>Keeps a user's hook, unless <c>drain</c> has changed.</summary>
     public static void Update(JsonObject pod, JsonObject container, ProcessSettings settings, ProcessSettings old)
     {
         var hasNewDefault = SecondsOf(settings) != SecondsOf(old) && SecondsIn(container) == SecondsOf(old);
         if (settings.DrainSeconds != old.DrainSeconds || hasNewDefault) Set(pod, container, settings);
     }
 
-    /// <summary>Switches between the short and the long default, unless a user has chosen the delay.</summary>
-    public static void ChangeDefault(JsonObject pod, JsonObject container, ProcessSettings settings, bool isLong)
+    /// <summary>Replaces the short delay of an earlier release, unless a user has chosen it.</summary>
+    public static void Lengthen(JsonObject pod, JsonObject container, ProcessSettings settings)
     {
         if (settings.DrainSeconds is not null || settings.Volumes.Count > 0) return;
-        if (SecondsIn(container) is not (ShortSeconds or DefaultSeconds)) return;
-        SetSeconds(pod, container, isLong ? DefaultSeconds : ShortSeconds);
+        if (SecondsIn(container) == ShortSeconds) SetSeconds(pod, container, DefaultSeconds);
     }
 
     private static long? SecondsIn(JsonObject container) =>

@@ -31,10 +31,10 @@ internal static class WebProbes
     }
 
     /// <summary>Call it after <see cref="Set"/>: only a process that gets the startup request is restarted.</summary>
-    public static void SetRestart(JsonObject annotations, bool isWanted)
+    public static void SetRestart(JsonObject annotations)
     {
         var isChecked = annotations.ContainsKey(StartupRequest.Annotation);
-        if (isWanted && isChecked) annotations[StartupRequest.RestartAnnotation] ??= "true";
+        if (isChecked) annotations[StartupRequest.RestartAnnotation] ??= "true";
         else if (annotations.Text(StartupRequest.RestartAnnotation) == "true")
         {
             annotations.Remove(StartupRequest.RestartAnnotation);

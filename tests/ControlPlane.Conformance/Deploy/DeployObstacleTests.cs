@@ -26,7 +26,7 @@ public sealed class DeployObstacleTests(ITestOutputHelper output) : IAsyncDispos
     }
 
     [SlowFact]
-    public async Task A_one_off_line_an_old_failure_a_400_and_a_quota_are_each_explained()
+    public async Task A_one_off_line_a_500_a_400_and_a_quota_are_each_explained()
     {
         _app.Registry.Add("library/busybox", BusyBoxImage.Build());
         await _app.StartAsync();
@@ -35,12 +35,7 @@ public sealed class DeployObstacleTests(ITestOutputHelper output) : IAsyncDispos
         await RespondWithAsync("500 Broken");
         Assert.Contains("custom exited with code 0, and is scaled to 0", await _app.DeployAsync());
 
-        // The releases of 0.3 lack this field.
-        await _app.ShellAsync("""
-            kubectl get configmap shop.v1 -o json | sed s/legacyDefaults/unknown/ | kubectl replace --force -f -
-            rm shop/Appfile.yaml
-            """);
-        Assert.Contains("fails for the running version too (500", await _app.DeployAsync());
+        await _app.ShellAsync("rm shop/Appfile.yaml");
         await RespondWithAsync("400 Bad Request");
         Assert.Contains("probably rejects the host shop.test", await _app.DeployAsync());
         await RespondWithAsync("500 Broken");
@@ -48,9 +43,7 @@ public sealed class DeployObstacleTests(ITestOutputHelper output) : IAsyncDispos
 
         _app.Write("Appfile.yaml", "defaults: 0.5");
         await RespondWithAsync("200 OK");
-        Assert.Contains("Adopting the defaults of 0.4:", await _app.RunAsync(0, "deploy", "shop", "--dry-run"));
-        Assert.Contains("Adopting the defaults of 0.4:", await _app.DeployAsync());
-        Assert.DoesNotContain("Adopting", await _app.RunAsync(0, "deploy", "shop", "--dry-run"));
+        Assert.Contains("defaults has no effect", await _app.DeployAsync());
 
         _app.Write("api/db.php", "<?php");
         Assert.Contains("would serve the source of api/db.php", await _app.RunAsync(1, "deploy", "shop"));

@@ -71,14 +71,14 @@ public sealed class AppChangeTests
     public void Every_change_of_a_host_is_reported(string given, string report)
     {
         var app = App("{}");
-        var baseline = new AppBaseline(app.WithHosts(["a.test", "b.test"]).IngressOf(null), true, null, [], []);
+        var baseline = new AppBaseline(app.WithHosts(["a.test", "b.test"]).IngressOf(null), true, default, [], []);
         Assert.Equal(report, string.Join(", ", baseline.ChangesTo(app.WithHosts(HostOption.Split([given])), [])));
     }
 
     [Fact]
     public void A_volume_that_is_no_longer_mounted_is_reported()
     {
-        var baseline = new AppBaseline(null, true, null, [], []) { Claims = ["shop.volume-a", "shop.volume-b"] };
+        var baseline = new AppBaseline(null, true, default, [], []) { Claims = ["shop.volume-a", "shop.volume-b"] };
         Assert.Equal(["Unmounted claim shop.volume-b"], baseline.ChangesTo(App("{volumes: {a: {path: /a}}}"), []));
     }
 
@@ -97,7 +97,7 @@ public sealed class AppChangeTests
     [Fact]
     public void Every_change_of_a_variable_is_reported_without_its_value()
     {
-        var baseline = new AppBaseline(null, true, null, Yaml("{A: x, B: x, C: x}"), Yaml("{STAGED: x}"));
+        var baseline = new AppBaseline(null, true, default, Yaml("{A: x, B: x, C: x}"), Yaml("{STAGED: x}"));
         Assert.Equal(["Added variable D", "Changed variable B", "Removed variable C", "Removed variable STAGED"],
             baseline.ChangesTo(App("{}"), Yaml("{A: x, B: z, D: x}")));
     }

@@ -1,15 +1,22 @@
 using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Apps.Deploying;
 using ControlPlane.Apps.Following;
+using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Harness;
 using ControlPlane.Platform;
+using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.Controllers;
 using ControlPlane.Tests.InMemory;
 
@@ -17,122 +24,188 @@ namespace ControlPlane.Tests.Apps;
 
 public sealed class AppDefaultsTests
 {
-    private static readonly AppVersion Shop =
-        new("shop", "ns", "image", new Dictionary<string, string> { ["web"] = "serve", ["worker"] = "work" }, 8080);
+    private readonly ControllerStage _stage = new(TimeProvider.System);
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    [Theory]
-    [InlineData(true, true, null, "")]
-    [InlineData(false, null, null, "0.3")]
-    [InlineData(false, false, null, "0.3 0.4")]
-    [InlineData(false, false, "0.5", "0.3 0.4 0.5")]
-    [InlineData(false, null, "0.5", "0.3 0.5")]
-    [InlineData(true, false, null, "0.4")]
-    [InlineData(false, false, "9.9", "0.3 0.4 0.5.* 9.9")]
-    public void Markers_are_decoded_independently_and_written_back(
-        bool adopted, bool? legacy, string? flag, string rows)
-    {
-        var stored = new JsonObject { ["adopted"] = adopted, ["legacyDefaults"] = legacy };
-        stored.ObjectOrNew("flags")["controlplane.dev/deploy-defaults"] = flag;
-        var defaults = DefaultsMarkers.OfRelease(stored);
-        Assert.Matches($"^{rows}$", string.Join(' ', defaults.Rows.Select(row => row.Release)));
+    private TestApi Api => _stage.Api;
 
-        var written = new AppRelease(1, Shop.WithDefaults(defaults), "", "").ToJson();
-        Assert.Equal(adopted, written.Flag("adopted"));
-        Assert.Equal(legacy ?? true, written.Flag("legacyDefaults"));
-        Assert.Equal(flag, written.TextOrNull("flags", DefaultsMarkers.Flag));
-    }
-
-    [Theory]
-    [InlineData("web")]
-    [InlineData("worker")]
-    public void An_app_of_any_age_can_get_the_pods_of_a_new_app(string process)
+    private AppReleaser Releaser
     {
-        var expected = Shop.DeploymentOf(process, null);
-        for (var count = 0; count < DefaultsTable.Rows.Count; count++)
+        get
         {
-            var old = DefaultsTable.Combine(DefaultsTable.Rows.Take(count));
-            var existing = Shop.WithDefaults(old).DeploymentOf(process, null);
-            var adopted = (Shop with { PreviousDefaults = old }).DeploymentOf(process, existing);
-            Assert.True(JsonNode.DeepEquals(expected["spec"], adopted["spec"]), adopted.ToJsonString());
-            Assert.Equal(StopsFirst(expected), StopsFirst(adopted));
+            var client = new FaultInjectingClient(Api) { AfterWrite = _ => _stage.Run("wait 0") };
+            var silent = TerminalWriter.Null;
+            var store = new AppStore(client, "ns", "shop");
+            return new(new ReleaseContext(store, null!, "", silent, silent, TimeSpan.FromSeconds(20)));
         }
     }
 
     [Fact]
-    public async Task A_stored_app_adopts_the_newest_defaults_and_a_rollback_leaves_them()
+    public async Task An_old_app_gets_the_defaults_at_its_next_release_and_a_rollback_keeps_them()
     {
-        var stage = new ControllerStage(TimeProvider.System);
-        foreach (var item in JsonNode.Parse(Repository.Read("tests/ControlPlane.Tests/Apps/app-of-0.3.json")).Items())
-        {
-            item.Metadata()["namespace"] = "ns";
-            var kind = KindTable.Served.All.First(one => one.Kind.Kind == item.Text("kind"));
-            stage.Api.Create(kind, item.DeepClone().AsObject());
-        }
-
-        var client = new FaultInjectingClient(stage.Api) { AfterWrite = _ => stage.Run("wait 0") };
-        var store = new AppStore(client, "ns", "shop");
-        var output = new StringWriter();
-        var writer = new TerminalWriter(output);
-        var releaser = new AppReleaser(new ReleaseContext(store, null!, "", writer, writer, TimeSpan.FromSeconds(20)));
-        var next = (await store.CurrentAsync(Stop)).Version.WithDefaults(DefaultsTable.Newest);
+        LoadAppOf03();
         string[] signs =
-            ["\"PORT\"", "\"enableServiceLinks\":false", "\"seconds\":30", StopFirst.Annotation];
-
-        await releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(next, [], "", Migrates: false)), Stop);
-        Assert.StartsWith("Adopting the defaults of 0.4:\n  Processes get no variables", output.ToString());
-        Assert.Equal(DefaultsTable.Rows, (await store.CurrentAsync(Stop)).Version.Defaults.Rows);
-        Assert.All(signs, sign => Assert.Contains(sign, Deployments()));
-
-        await releaser.RollBackAsync(null, Stop);
-        Assert.Contains("Leaving the defaults of 0.5", output.ToString());
+        [
+            "\"enableServiceLinks\":false", "\"seconds\":30", StopFirst.Annotation, StartupRequest.RestartAnnotation,
+            AgentAnnotations.FillVolumes,
+        ];
         Assert.All(signs, sign => Assert.DoesNotContain(sign, Deployments()));
 
-        string Deployments() =>
-            string.Concat(stage.Api.All(Deployment.Resource).Select(one => one.ToDocument().ToJsonString()));
+        var release = await ReleaseAgainAsync();
+        Assert.All(signs, sign => Assert.Contains(sign, Deployments()));
+        var worker = Api.Find(Releaser.Store.KeyOf(Deployment.Resource, "shop-store"))!;
+        Assert.Contains("\"PORT\"", worker.ToDocument().ToJsonString());
+
+        await Releaser.RollBackAsync(release.Number - 1, Stop);
+        Assert.All(signs, sign => Assert.Contains(sign, Deployments()));
+
+        // A client of 0.7 reads these.
+        var stored = (await Releaser.Store.CurrentAsync(Stop)).ToJson();
+        Assert.Equal((false, false), (stored.Flag("adopted"), stored.Flag("legacyDefaults")));
+        Assert.Equal("0.7", stored.Text("flags", "controlplane.dev/deploy-defaults"));
     }
 
     [Fact]
-    public void After_a_failed_adoption_workers_overlap_again()
+    public async Task A_default_that_a_user_has_removed_since_stays_removed()
     {
-        var old = Shop.WithDefaults(DefaultsTable.Find("0.3")!);
-        var failed = Shop with { PreviousDefaults = old.Defaults };
-        var worker = failed.DeploymentOf("worker", old.DeploymentOf("worker", null));
-        Assert.False(StopsFirst(old.DeploymentOf("worker", worker)));
+        LoadAppOf03();
+        await ReleaseAgainAsync();
+        Api.Patch(Releaser.Store.KeyOf(Deployment.Resource, "shop-store"), TestPipeline.Parse(
+            $"metadata: {{annotations: {{{StopFirst.Annotation}: 'false'}}}}, "
+            + "spec: {template: {spec: {enableServiceLinks: true}}}"));
+        var before = Specs();
+
+        await ReleaseAgainAsync();
+
+        Assert.Equal(before, Specs());
+        Assert.Contains($"\"{StopFirst.Annotation}\":\"false\"", Deployments());
+
+        List<string> Specs() => [.. Api.All(Deployment.Resource).Select(one => Fields.Show(one.ToDocument()["spec"]))];
+    }
+
+    [Fact]
+    public async Task An_app_that_runs_as_root_stays_so_until_a_deploy_chooses_its_user_and_build()
+    {
+        var root = App("ns", "processes: {web: {replicas: 0}}") with { IsAdopted = true };
+        await Releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(root, [], "")), Stop);
+        var release = await AppChanges.ConfigureAsync(Releaser, [("A", "1")], Stop);
+        Assert.True(release!.Version.IsAdopted);
+        Assert.DoesNotContain("runAs", Deployments());
+
+        Assert.Matches("(?s)`user: 0`.*`build: ", Rejection("hosts: [a.test]"));
+        Assert.DoesNotContain("`user: 0`", Rejection("user: 0"));
+        AdoptedApps.RequireChoices(App("ns", "user: 0, build: {}").Settings);
+
+        static string Rejection(string appfile) =>
+            Assert.Throws<UserException>(() => AdoptedApps.RequireChoices(App("ns", appfile).Settings)).Message;
     }
 
     [Theory]
-    [InlineData("9.9")]
-    [InlineData("0.10")]
-    [InlineData("\"0.5.0\"")]
+    [InlineData("0.3")]
+    [InlineData("'0.7'")]
+    public void The_line_defaults_still_parses(string value) =>
+        Assert.True(App("ns", $"defaults: {value}").Settings.NamesDefaults);
+
+    [Theory]
+    [InlineData("0.8")]
     [InlineData("\"latest\"")]
     [InlineData("[0.5]")]
-    public void An_unknown_row_is_rejected_with_the_known_ones(string value)
+    public void Any_other_value_of_defaults_is_rejected(string value)
     {
         var file = new JsonObject { ["defaults"] = JsonNode.Parse(value) };
         var error = Assert.Throws<UserException>(() => AppSettings.Validate(file, []));
-        Assert.StartsWith($"Appfile.yaml: defaults is {value}; it must be one of 0.3, 0.4, 0.5", error.Message);
+        Assert.StartsWith($"Appfile.yaml: defaults is {value}; it must be removed", error.Message);
     }
 
     [Fact]
-    public void The_manual_lists_every_change()
+    public async Task The_migration_schedules_backups_and_marks_schedules_in_all_namespaces_once()
     {
-        var page = Repository.Read("docs/releases.md");
-        var lines = DefaultsTable.Rows.SelectMany(row => row.Changes, (row, change) => $"| {row.Release} | {change} |");
-        Assert.All(lines, line => Assert.Contains(line, page));
+        string[] namespaces = ["default", "ns"];
+        foreach (var @namespace in namespaces) await StoreOldAppAsync(@namespace);
+        Api.Create(ConfigMap.Resource, TestPipeline.Parse("metadata: {name: forged, namespace: ns, labels: "
+            + $"{{{AppLabels.App}: other, {AppRelease.Label}: '1'}}}}, data: {{release.json: '{{'}}"));
+
+        await AppDefaultsMigration.RunAsync(Api, Stop);
+
+        foreach (var @namespace in namespaces)
+        {
+            var claims = Api.All<PersistentVolumeClaim>(@namespace).Select(claim => $"{claim.Metadata.Name}="
+                + claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule));
+            Assert.Equal(
+                ["shop.volume-data=0 3 * * *", "shop.volume-nfs=", "shop.volume-own=@weekly", "shop.volume-tmp="],
+                claims);
+            var jobs = Api.All(CronJob.Resource, @namespace).Select(job => job.ToDocument());
+            Assert.Equal([(true, true), (false, false)], jobs.Select(MarksOf));
+        }
+
+        var revision = Api.Revision;
+        await AppDefaultsMigration.RunAsync(Api, Stop);
+        Assert.Equal(revision, Api.Revision);
+
+        // A later release takes the mark for its own, and so removes it.
+        var hourly = App("ns", "schedules: {nightly: {command: x, schedule: '@hourly', timeZone: Europe/Paris}}");
+        var nightly = Api.All(CronJob.Resource, "ns")[0].ToDocument();
+        Assert.Equal((true, false), MarksOf(AppSchedules.CronJobOf(hourly, hourly.Settings.Schedules[0], nightly)));
+
+        static (bool WaitsForRun, bool RunsOnce) MarksOf(JsonObject job)
+        {
+            var pod = job.Object("spec", "jobTemplate", "spec", "template");
+            return (pod.Text("metadata", "annotations", FinishBeforeDrain.Annotation) == "true",
+                job.Text("metadata", "annotations", CronClock.ClockChangesAnnotation) == CronClock.Once);
+        }
     }
 
-    [Fact]
-    public void Only_the_table_and_the_decoder_name_a_release()
+    private static AppVersion App(string @namespace, string appfile) =>
+        new("shop", @namespace, "image", new Dictionary<string, string> { ["web"] = "serve" }, 8080)
+        {
+            Settings = AppSettings.Validate(TestPipeline.Parse(appfile), ["web"]),
+            IsHeadless = true,
+        };
+
+    private async Task StoreOldAppAsync(string @namespace)
     {
-        var files = Repository.Files("src/ControlPlane.Apps", ".cs")
-            .Where(path => Path.GetFileName(path) is not ("DefaultsTable.cs" or "DefaultsMarkers.cs")).ToList();
-        Assert.NotEmpty(files);
-        Assert.All(files, path => Assert.DoesNotMatch(
-            @"V0\d|Legacy|""0\.\d+""|[dD]efaults\.Rows", Regex.Replace(Repository.Read(path), "//.*", "")));
+        var app = App(@namespace, "processes: {web: {volumes: {data: {path: /a}, nfs: {path: /b}, own: {path: /c}, "
+            + "tmp: {path: /d, backup: false}}}}, schedules: {"
+            + "nightly: {command: x, schedule: '30 2 * * *', timeZone: Europe/Paris}, "
+            + "retried: {command: x, schedule: '@daily', retries: 1}}");
+        var store = new AppStore(Api, @namespace, "shop");
+        await store.CreateAsync(ConfigMap.Resource, new AppRelease(1, app, "", "").ToConfigMap(store), Stop);
+        foreach (var volume in AppVolume.AllOf(app))
+        {
+            var claim = store.NewObject("v1", "PersistentVolumeClaim", volume.Claim);
+            claim["spec"] = TestPipeline.Parse("accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, "
+                + $"storageClassName: {(volume.Name == "nfs" ? "nfs" : "local")}");
+            var annotations = claim.Metadata().ObjectOrNew("annotations");
+            if (volume.Name == "own") annotations[LocalVolumeAnnotations.BackupSchedule] = "@weekly";
+            await store.CreateAsync(PersistentVolumeClaim.Resource, claim, Stop);
+        }
+
+        foreach (var job in AppSchedules.NewObjects(app))
+        {
+            var template = job.Object("spec", "jobTemplate")!;
+            job.Metadata().Remove("annotations");
+            template.Metadata().Remove("annotations");
+            template.Object("spec", "template", "metadata", "annotations")!.Remove(FinishBeforeDrain.Annotation);
+            await store.CreateAsync(CronJob.Resource, job, Stop);
+        }
     }
 
-    private static bool StopsFirst(JsonObject deployment) =>
-        deployment.Text("metadata", "annotations", StopFirst.Annotation) == "true";
+    // The file has the objects that the binary of 0.3 created, scaled to zero.
+    private void LoadAppOf03()
+    {
+        foreach (var item in JsonNode.Parse(Repository.Read("tests/ControlPlane.Tests/Apps/app-of-0.3.json")).Items())
+        {
+            item.Metadata()["namespace"] = "ns";
+            Api.Create(KindTable.Served.All.First(one => one.Kind.Kind == item.Text("kind")),
+                item.DeepClone().AsObject());
+        }
+    }
+
+    private Task<AppRelease> ReleaseAgainAsync() => Releaser.ReleaseAsync(
+        async () => new ReleaseRequest((await Releaser.Store.CurrentAsync(Stop)).Version, [], "", Migrates: false),
+        Stop);
+
+    private string Deployments() =>
+        string.Concat(Api.All(Deployment.Resource).Select(one => one.ToDocument().ToJsonString()));
 }

@@ -37,6 +37,13 @@ public abstract class AppFormatTests(string commit, bool hasShortDrain)
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
+    private bool HasTodaysDefaults =>
+        ReleaseOf("default", 1).Version.Flags.GetValueOrDefault(DefaultsMarkers.Flag) == DefaultsMarkers.Current;
+
+    [Fact]
+    public void The_markers_show_what_the_Deployments_lack() => Assert.Equal(
+        new MissingDefaults { LongDrain = hasShortDrain }, DefaultsMarkers.OfRelease(ReleaseOf("default", 2).Version));
+
     [Fact]
     public void A_first_deploy_has_the_same_objects_byte_for_byte()
     {
@@ -50,16 +57,19 @@ public abstract class AppFormatTests(string commit, bool hasShortDrain)
             ConfigSecret = null,
         };
         var objects = app.NewObjects(TimeSpan.FromMinutes(5)).ToList();
+        Assert.Equal(_golden.Items("dryRun").Select(Describe), objects.Select(Describe));
 
-        // Only the delay before SIGTERM is longer for a new app.
-        var web = objects.Single(one => one.Text("metadata", "name") == "shop-web").Object("spec", "template", "spec");
-        if (hasShortDrain)
+        // The pods of older defaults differ.
+        string Describe(JsonObject item)
         {
-            web!.Remove("terminationGracePeriodSeconds");
-            web.Items("containers").Single().Object("lifecycle", "preStop", "sleep")!["seconds"] = 3;
-        }
+            if (!HasTodaysDefaults && item.Text("kind") is "Deployment" or "Job" or "CronJob")
+            {
+                item.Metadata().Remove("annotations");
+                item.Remove("spec");
+            }
 
-        Assert.Equal(_golden.Items("dryRun").Select(WithoutScripts), objects.Select(WithoutScripts));
+            return WithoutScripts(item);
+        }
 
         // A new database has today's scripts, with their variables and their revision.
         static string WithoutScripts(JsonObject item)
@@ -105,7 +115,7 @@ public abstract class AppFormatTests(string commit, bool hasShortDrain)
     }
 
     [Fact]
-    public void An_unchanged_deploy_restarts_no_database_and_no_process()
+    public void An_unchanged_deploy_restarts_no_database_and_no_process_that_has_the_defaults()
     {
         var app = ReleaseOf("default", 2).Version with { Settings = ReadInput("v2").Settings, CheckedHost = "c.test" };
         var databases = AppDatabase.AllOf(app);
@@ -117,7 +127,7 @@ public abstract class AppFormatTests(string commit, bool hasShortDrain)
             AssertSameSpec("StatefulSet", database.Name, database.On(claim ?? []).StatefulSetOf);
         }
 
-        AssertSameSpec("Deployment", "shop-web", stored => app.DeploymentOf("web", stored));
+        if (HasTodaysDefaults) AssertSameSpec("Deployment", "shop-web", stored => app.DeploymentOf("web", stored));
 
         void AssertSameSpec(string kind, string name, Func<JsonObject, JsonObject> update)
         {

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
@@ -16,11 +15,9 @@ using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
-using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Client;
 using ControlPlane.Controllers.Ingresses;
-using ControlPlane.Harness;
 using ControlPlane.Platform;
 using ControlPlane.Tests.Controllers;
 using ControlPlane.Tests.InMemory;
@@ -283,58 +280,6 @@ public sealed class AppReleaserTests
         app.Api.Delete(job.Key);
         await app.Releaser.DropReleasesAsync(1, Stop);
         Assert.Null(app.Api.Find<Secret>("ns", secret));
-    }
-
-    // The file has the objects that the binary of 0.3 created, scaled to zero.
-    [Fact]
-    public async Task The_next_deploy_of_an_app_of_0_3_only_adds_the_check_and_protects_its_volume()
-    {
-        var app = new App();
-        var stored = JsonNode.Parse(Repository.Read("tests/ControlPlane.Tests/Apps/app-of-0.3.json")).Items();
-        foreach (var item in stored)
-        {
-            item.Metadata()["namespace"] = "ns";
-            var kind = KindTable.Served.All.First(one => one.Kind.Kind == item.Text("kind"));
-            app.Api.Create(kind, item.DeepClone().AsObject());
-        }
-
-        var before = Specs();
-        var old = (await app.Releaser.Store.CurrentAsync(Stop)).Version;
-        var request = new ReleaseRequest(old, [], "", Migrates: false);
-        await app.Releaser.ReleaseAsync(() => Task.FromResult(request), Stop);
-        Assert.Equal(
-            [
-                "shop-store.strategy.type=Recreate",
-                "shop-web.template.metadata.annotations.controlplane.dev/startup-request=shop.localhost/",
-                "shop-web.template.spec.containers.readinessProbe.failureThreshold=10",
-                "shop-web.template.spec.containers.readinessProbe.httpGet.httpHeaders.name=Host",
-                "shop-web.template.spec.containers.readinessProbe.httpGet.httpHeaders.name=X-Forwarded-Proto",
-                "shop-web.template.spec.containers.readinessProbe.httpGet.httpHeaders.value=https",
-                "shop-web.template.spec.containers.readinessProbe.httpGet.httpHeaders.value=shop.localhost",
-                "shop-web.template.spec.containers.readinessProbe.timeoutSeconds=5",
-            ],
-            Specs().Except(before).Order(StringComparer.Ordinal));
-        Assert.All(before.Except(Specs()), removed => Assert.Matches(@"^shop-store\.strategy|readinessProbe", removed));
-        Assert.DoesNotContain(StopFirst.Annotation, app.Api.Dump());
-
-        // Pods that each release creates anew keep the old defaults too, unlike those of a new app.
-        var next = (await app.Releaser.Store.CurrentAsync(Stop)).Version;
-        Assert.DoesNotMatch("enableServiceLinks|\"PORT\"", next.ReleaseJob(TimeSpan.Zero).ToJsonString());
-        var ofNewApp = old.WithDefaults(DefaultsTable.Newest).ReleaseJob(TimeSpan.Zero).ToJsonString();
-        Assert.Matches("\"PORT\".*\"enableServiceLinks\":false", ofNewApp);
-
-        List<string> Specs() =>
-        [
-            .. app.Api.All(Deployment.Resource).Concat(app.Api.All(IngressView.Resource))
-                .SelectMany(one => Flatten(one.ToDocument()["spec"], one.Name)),
-        ];
-
-        static IEnumerable<string> Flatten(JsonNode? node, string path) => node switch
-        {
-            JsonObject map => map.SelectMany(pair => Flatten(pair.Value, $"{path}.{pair.Key}")),
-            JsonArray list => list.SelectMany(item => Flatten(item, path)),
-            _ => [$"{path}={node}"],
-        };
     }
 
     private sealed class App

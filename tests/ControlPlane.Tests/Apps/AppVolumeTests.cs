@@ -73,12 +73,9 @@ public sealed class AppVolumeTests : IDisposable
     }
 
     [Fact]
-    public async Task An_earlier_app_gets_a_warning_and_its_claim_keeps_a_users_schedule()
+    public async Task A_claim_keeps_a_users_schedule()
     {
-        await ReleaseAsync("", DefaultsTable.Find("0.6"));
-        Assert.Null(Schedule);
-        Assert.Contains("warning: the volume data is not backed up: give it `backup:", $"{_output}");
-
+        await ReleaseAsync("");
         Api.Patch(Claim, Yaml($"metadata: {{annotations: {{{LocalVolumeAnnotations.BackupSchedule}: '@weekly'}}}}"));
         await ReleaseAsync("");
         Assert.Equal("@weekly", Schedule);
@@ -189,19 +186,17 @@ public sealed class AppVolumeTests : IDisposable
     }
 
     [Theory]
-    [InlineData($"replicas: 3, {Data}", $"replicas: 3, {Data}", "0.7", false)]
-    [InlineData($"replicas: 3, {Data}", $"replicas: 3, {Data}", "0.6", true)]
-    [InlineData(Data, $"replicas: 3, {Data}", "0.7", true)]
-    [InlineData($"replicas: 3, {Data}", $"replicas: 1, {Data}", "0.7", true)]
-    [InlineData("replicas: 3", $"replicas: 3, {Data}", "0.7", true)]
-    public void Pods_overlap_only_on_a_volume_that_they_already_share(string old, string next, string row, bool stops)
+    [InlineData($"replicas: 3, {Data}", $"replicas: 3, {Data}", false)]
+    [InlineData(Data, $"replicas: 3, {Data}", true)]
+    [InlineData($"replicas: 3, {Data}", $"replicas: 1, {Data}", true)]
+    [InlineData("replicas: 3", $"replicas: 3, {Data}", true)]
+    public void Pods_overlap_only_on_a_volume_that_they_already_share(string old, string next, bool stops)
     {
-        var defaults = DefaultsTable.Find(row)!;
-        var running = App($"processes: {{web: {{{old}}}}}").WithDefaults(defaults).DeploymentOf("web", null);
-        var wanted = App($"processes: {{web: {{{next}}}}}").WithDefaults(defaults).DeploymentOf("web", running);
+        var running = App($"processes: {{web: {{{old}}}}}").DeploymentOf("web", null);
+        var wanted = App($"processes: {{web: {{{next}}}}}").DeploymentOf("web", running);
         Assert.Equal(stops, wanted.Text("spec", "strategy", "type") == "Recreate");
         var filled = wanted.TextOrNull("spec", "template", "metadata", "annotations", AgentAnnotations.FillVolumes);
-        Assert.Equal(row == "0.7" ? "data" : null, filled);
+        Assert.Equal("data", filled);
     }
 
     [Theory]
@@ -245,10 +240,10 @@ public sealed class AppVolumeTests : IDisposable
             IsHeadless = true,
         };
 
-    private Task<AppRelease> ReleaseAsync(string fields, AppDefaults? defaults = null)
+    private Task<AppRelease> ReleaseAsync(string fields)
     {
         var app = App($"processes: {{web: {{replicas: 0, volumes: {{data: {{path: /data{fields}}}}}}}}}");
-        var request = new ReleaseRequest(app.WithDefaults(defaults ?? DefaultsTable.Newest), [], "");
+        var request = new ReleaseRequest(app, [], "");
         return new AppReleaser(_context).ReleaseAsync(() => Task.FromResult(request), Stop);
     }
 

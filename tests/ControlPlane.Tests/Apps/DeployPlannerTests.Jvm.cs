@@ -47,7 +47,6 @@ public sealed partial class DeployPlannerTests
     [InlineData($"{Jar}|Appfile.yaml=from: own/jre")]
     [InlineData($"{Jar}|Appfile.yaml=from: maven\nbuild: {{command: mvn package}}")]
     [InlineData($"{Jar}|Appfile.yaml=build: {{command: ''}}")]
-    [InlineData($"pom.xml|{Express}|Appfile.yaml=defaults: 0.5")]
     [InlineData($"pom.xml|{Express}|Procfile=web: yarn start")]
     [InlineData($"build.gradle|{Django}")]
     public void A_JVM_project_with_another_method_gets_no_launcher(string files) =>

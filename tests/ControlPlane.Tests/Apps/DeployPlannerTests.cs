@@ -93,17 +93,18 @@ public sealed partial class DeployPlannerTests : IDisposable
                           "dependencies": {"{{uses}}": "1"} }
             """;
         Assert.Contains(web, Plan(files).Processes[Procfile.Web]);
-        var old = Plan(files, Plan(files, FlagsOfV03("node:lts-slim")).Flags);
-        Assert.Equal(("node:lts-slim", "npm start"), (FromOf(old), old.Processes[Procfile.Web]));
+        var old = Plan(files, FlagsOfV03("node:lts-slim"));
+        Assert.Equal("node:lts", FromOf(old));
+        Assert.Contains(web, old.Processes[Procfile.Web]);
     }
 
     [Theory]
     [InlineData($"{Express}|.nvmrc=iojs", ".nvmrc asks for \"iojs\"")]
     [InlineData("""package.json={"scripts": {"start": "vite"}}""", "runs a development server")]
-    public void What_stops_a_new_app_is_a_warning_for_an_old_one(string files, string message)
+    public void What_stops_a_new_app_stops_an_old_one(string files, string message)
     {
         Assert.Contains(message, Assert.Throws<InputException>(() => Plan(files)).Message);
-        Assert.Contains(message, Plan(files, FlagsOfV03("node:lts-slim")).Warnings[0]);
+        Assert.Contains(message, Assert.Throws<InputException>(() => Plan(files, FlagsOfV03("node:lts-slim"))).Message);
     }
 
     [Theory]
@@ -157,12 +158,8 @@ public sealed partial class DeployPlannerTests : IDisposable
     }
 
     [Fact]
-    public void An_app_keeps_adopted_defaults_without_the_line()
-    {
-        var adopted = Plan($"{Express}|Appfile.yaml=defaults: 0.5", FlagsOfV03("node:lts-slim"));
-        Assert.Equal("node:lts", FromOf(adopted));
-        Assert.Equal("node:lts", FromOf(Plan("Appfile.yaml", adopted.Flags)));
-    }
+    public void The_line_defaults_has_no_effect() =>
+        Assert.Equal("node:lts", FromOf(Plan($"{Express}|Appfile.yaml=defaults: 0.3", FlagsOfV03("node:lts-slim"))));
 
     [Theory]
     [InlineData("index.html", "api/db.php")]
@@ -223,11 +220,8 @@ public sealed partial class DeployPlannerTests : IDisposable
     [Theory]
     [InlineData("""{"scripts": {"build": "x"}, "devDependencies": {"@sveltejs/kit": "2"}}""", "needs a server")]
     [InlineData("""{"scripts": {"start": "npx vite@5"}}""", "runs a development server")]
-    public void What_only_the_newest_defaults_reject_is_a_warning_with_older_ones(string package, string message)
-    {
+    public void A_project_without_a_server_for_production_is_rejected(string package, string message) =>
         Assert.Contains(message, Assert.Throws<InputException>(() => Plan($"package.json={package}")).Message);
-        Assert.Contains(message, Assert.Single(Plan("Appfile.yaml=defaults: 0.5").Warnings));
-    }
 
     [Fact]
     public void An_env_file_may_have_the_quoting_and_comments_of_a_shell()
@@ -311,7 +305,7 @@ public sealed partial class DeployPlannerTests : IDisposable
         var given = Plan("Procfile=web: busybox httpd", from: "busybox").Flags;
         Assert.Equal("busybox", FromOf(Plan("Procfile=web: ./start", detected)));
         Assert.Equal("node:lts", FromOf(Plan(Express, detected)));
-        Assert.Equal("node:lts-slim", FromOf(Plan(Express, FlagsOfV03("busybox"))));
+        Assert.Equal("node:lts", FromOf(Plan(Express, FlagsOfV03("busybox"))));
         Assert.Equal("busybox", FromOf(Plan(Express, given)));
     }
 
@@ -415,10 +409,6 @@ public sealed partial class DeployPlannerTests : IDisposable
     private static Dictionary<string, string> FlagsOfV03(string image) =>
         new() { ["controlplane.dev/deploy-from"] = image };
 
-    private static AppDefaults DefaultsOf(Dictionary<string, string>? stored) => stored is null
-        ? DefaultsTable.Newest
-        : DefaultsTable.Find(stored.GetValueOrDefault(DefaultsMarkers.Flag, "0.4"))!;
-
     private LayerPlan Guard(string files)
     {
         var plan = Assert.IsType<LayerPlan>(Plan(files));
@@ -432,10 +422,7 @@ public sealed partial class DeployPlannerTests : IDisposable
         var directory = _scratch.DirectoryPath;
         var processes = Procfile.Read(_scratch["Procfile"]);
         var settings = Appfile.Read(directory, processes.Keys);
-        var project = new Project(directory, AppFiles.List(directory, Stop))
-        {
-            Defaults = settings.Defaults ?? DefaultsOf(stored),
-        };
+        var project = new Project(directory, AppFiles.List(directory, Stop));
         var request = new DeployRequest(directory) { From = from };
         return new DeployPlanner(request, project, processes, settings) { Stored = stored ?? [] }.Plan();
     }

@@ -22,12 +22,11 @@ public sealed class OperatingDefaultsTests
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(5);
 
     [Theory]
-    [InlineData("{}", "0.7", true)]
-    [InlineData("{}", "0.6", false)]
-    [InlineData("{health: false}", "0.7", false)]
-    public void A_web_process_without_any_response_is_restarted_after_minutes(string web, string row, bool restarts)
+    [InlineData("{}", true)]
+    [InlineData("{health: false}", false)]
+    public void A_web_process_without_any_response_is_restarted_after_minutes(string web, bool restarts)
     {
-        var app = App($"processes: {{web: {web}}}").WithDefaults(DefaultsTable.Find(row)!);
+        var app = App($"processes: {{web: {web}}}");
         var template = PodOf(app.DeploymentOf("web", null).Object("spec", "template")!);
         var probes = ((string[])["a", "b", "c"]).Select(uid => LivenessProbes.Of(
             template with { Metadata = template.Metadata with { Uid = uid } }, template.Spec.Containers[0]))
@@ -39,12 +38,11 @@ public sealed class OperatingDefaultsTests
     }
 
     [Theory]
-    [InlineData("{}", "0.7", 3600L, 3900)]
-    [InlineData("{}", "0.6", null, 300)]
-    [InlineData("{timeout: 2h}", "0.6", 7200L, 7500)]
-    public void A_migration_has_its_own_limit_from_its_start(string release, string row, long? ofPod, long ofJob)
+    [InlineData("{}", 3600L, 3900)]
+    [InlineData("{timeout: 2h}", 7200L, 7500)]
+    public void A_migration_has_its_own_limit_from_its_start(string release, long? ofPod, long ofJob)
     {
-        var job = App($"processes: {{release: {release}}}").WithDefaults(DefaultsTable.Find(row)!).ReleaseJob(Timeout);
+        var job = App($"processes: {{release: {release}}}").ReleaseJob(Timeout);
         Assert.Equal(ofPod, job.Number("spec", "template", "spec", "activeDeadlineSeconds"));
         Assert.Equal(ofJob, job.Number("spec", "activeDeadlineSeconds"));
     }
@@ -56,7 +54,7 @@ public sealed class OperatingDefaultsTests
     {
         using var cluster = new SteppedCluster();
         cluster.Api.Create(Queue.Resource, Yaml("{metadata: {name: default}, spec: {runTime: {max: 5m}}}"));
-        var app = App($"processes: {{release: {release}}}").WithDefaults(DefaultsTable.Newest);
+        var app = App($"processes: {{release: {release}}}");
         app = app with { Namespace = "default" };
         var build = AppBuild.PodOf(app, null, Timeout);
 
@@ -65,13 +63,11 @@ public sealed class OperatingDefaultsTests
     }
 
     [Theory]
-    [InlineData("", "0.7", true)]
-    [InlineData(", retries: 1", "0.7", false)]
-    [InlineData("", "0.6", false)]
-    public void A_drain_waits_for_a_scheduled_run_that_is_not_retried(string fields, string row, bool waits)
+    [InlineData("", true)]
+    [InlineData(", retries: 1", false)]
+    public void A_drain_waits_for_a_scheduled_run_that_is_not_retried(string fields, bool waits)
     {
-        var app = App($"schedules: {{nightly: {{command: x, schedule: '@daily'{fields}}}}}")
-            .WithDefaults(DefaultsTable.Find(row)!);
+        var app = App($"schedules: {{nightly: {{command: x, schedule: '@daily'{fields}}}}}");
         var job = AppSchedules.CronJobOf(app, app.Settings.Schedules[0], null);
         Assert.Equal(waits, FinishBeforeDrain.IsSet(PodOf(job.Object("spec", "jobTemplate", "spec", "template")!)));
     }

@@ -22,17 +22,16 @@ public sealed class PushGuardTests
         """;
 
     [Theory]
-    [InlineData("full", "HEAD", true, null, "accepted")]
-    [InlineData("full", "HEAD~1", true, null, "accepted")]
-    [InlineData("full", "HEAD~2", true, null, "--force")]
-    [InlineData("stale", "HEAD", true, null, "--force")]
-    [InlineData("older", "HEAD~1", true, null, "--force")]
-    [InlineData("shallow", "HEAD", true, null, "--unshallow")]
-    [InlineData("stale", "HEAD", false, null, "fastForwardOnly: true")]
-    [InlineData("stale", "HEAD", false, true, "--force")]
-    [InlineData("stale", "HEAD", true, false, "fastForwardOnly: true")]
+    [InlineData("full", "HEAD", null, "accepted")]
+    [InlineData("full", "HEAD~1", null, "accepted")]
+    [InlineData("full", "HEAD~2", null, "--force")]
+    [InlineData("stale", "HEAD", null, "--force")]
+    [InlineData("older", "HEAD~1", null, "--force")]
+    [InlineData("shallow", "HEAD", null, "--unshallow")]
+    [InlineData("stale", "HEAD", true, "--force")]
+    [InlineData("stale", "HEAD", false, "fastForwardOnly: true")]
     public async Task A_push_must_contain_the_deployed_commit(
-        string clone, string revision, bool isNewApp, bool? setting, string expected)
+        string clone, string revision, bool? setting, string expected)
     {
         using var scratch = new Scratch();
         var stop = TestContext.Current.CancellationToken;
@@ -41,7 +40,6 @@ public sealed class PushGuardTests
         var version = new AppVersion("shop", "default", "image", new Dictionary<string, string>(), 80)
         {
             Flags = flags,
-            Defaults = isNewApp ? DefaultsTable.Newest : DefaultsTable.Find("0.4")!,
             Settings = new(new JsonObject { ["fastForwardOnly"] = setting }),
         };
         var commit = await new GitRepository(scratch[clone]).ResolveAsync(revision, stop);

@@ -14,7 +14,7 @@ public sealed partial class TerminalOutputTests
         // The mechanism itself.
         "PrintableText.cs", "TerminalWriter.cs", "Terminal.cs",
         // A container's output passes unchanged.
-        "AppLogs.cs", "AppRun.cs", "FollowPrinter.cs", "HistoryPrinter.cs", "OneOffPod.cs",
+        "AppRun.cs", "FollowPrinter.cs", "HistoryPrinter.cs", "OneOffPod.cs",
         // One config value, for a script.
         "AppReports.cs",
         // ConsoleLog and the audit log escape their own entries.
