@@ -1,12 +1,9 @@
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Controllers.Acme;
 using ControlPlane.Controllers.Certificates;
 using ControlPlane.Controllers.Definitions;
@@ -22,7 +19,6 @@ using ControlPlane.Controllers.PodDisruptionBudgets;
 using ControlPlane.Controllers.Pods;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.ServiceAccounts;
-using ControlPlane.Controllers.Workflows;
 
 namespace ControlPlane.Controllers;
 
@@ -68,13 +64,6 @@ internal static class BuiltInControllers
             new SweepController(
                 context, "lease-cleanup-controller", options.ExpirySweepPeriod, [Lease.Resource, Node.Resource],
                 world => LeaseCleanup.Sweep(world, options.Nodes.OrphanLeaseLifetime)),
-            new SweepController(
-                context, "condition-backfill-controller", options.ExpirySweepPeriod,
-                [
-                    WorkflowRun.Resource, VolumeBackup.Resource, VolumeRestore.Resource, VolumeMove.Resource,
-                    ConfigMap.Resource,
-                ],
-                ConditionBackfill.Sweep),
         ];
     }
 

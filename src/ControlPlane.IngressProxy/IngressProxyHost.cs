@@ -183,9 +183,8 @@ internal sealed class IngressProxyHost : IAsyncDisposable
         return await connection.TryMoveAsync(_pod.Server, () => true, cancellationToken);
     }
 
-    private async Task<Socket?> InheritAsync(string key, IPEndPoint address, CancellationToken cancellationToken) =>
-        _handover!.HasPeer ? await _handover.RequestAsync(key, cancellationToken)
-            : await LegacyProxy.TakeOverAsync(address, _pod, _handover.Offer, _time, cancellationToken);
+    private async Task<Socket?> InheritAsync(string key, CancellationToken cancellationToken) =>
+        _handover!.HasPeer ? await _handover.RequestAsync(key, cancellationToken) : null;
 
     /// <summary>Waits until all watches have synced, or the remaining ones make no progress.</summary>
     private async Task WhenSyncedAsync(ICollection<Informer> watches, CancellationToken cancellationToken)
@@ -259,6 +258,7 @@ internal sealed class IngressProxyHost : IAsyncDisposable
                     [AcmeHost.ChallengesAnnotation] = report.Challenges,
                     [ServiceTraffic.Annotation] = report.Traffic,
                     [IngressPolicy.SupportAnnotation] = "true",
+                    [BuiltInIngress.VersionAnnotation] = Product.Version,
                 }.ToImmutableDictionary(),
             },
             Spec = new() { HolderIdentity = _pod.Uid },

@@ -36,17 +36,6 @@ public static class ObjectValidation
         return check.Errors;
     }
 
-    /// <summary>
-    /// Returns the version level that all servers need before a document is stored, or 0, and the kind or field path
-    /// that needs it.
-    /// </summary>
-    public static (int Level, string Cause) RequiredLevel(JsonObject document, ResourceDescriptor resource)
-    {
-        var own = FieldLevels.BuiltIn.Of(document, resource);
-        if (own.Level >= NewerInputs.Level) return own;
-        return NewerInputs.FindIn(document, resource) is { } path ? (NewerInputs.Level, path) : own;
-    }
-
     private static ObjectCheck CheckAlone(JsonObject document, ResourceDescriptor resource, string? subresource)
     {
         var check = ObjectCheck.Of(document);

@@ -93,7 +93,7 @@ public class KindRules
         }
     }
 
-    /// <summary>Sets the conditions that follow from a prepared document. Runs from version level 8 on.</summary>
+    /// <summary>Sets the conditions that follow from a prepared document.</summary>
     /// <param name="existing">The stored object, or null on create.</param>
     internal virtual void DeriveConditions(JsonObject document, JsonObject? existing)
     {

@@ -17,7 +17,6 @@ namespace ControlPlane.ApiServer.Admission;
 internal sealed class IngressPolicyAdmission(PipelineContext context) : AdmissionPlugin
 {
     private const int WarningsMax = 50;
-    private const string Outdated = $"{IngressPolicy.OutdatedProxy}; {IngressPolicy.OutdatedProxyRemedy}";
 
     public override bool Handles(in AdmissionTarget target) =>
         target.Resource == IngressView.Resource && target.Subresource is null && target.WritesObject;
@@ -39,10 +38,6 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
             $"metadata.annotations[{one.Key}]: all requests get 403: {one.Reason}; {AnnotationProblem.DenialRemedy}");
         var others = policy.Ineffective.Select(one => $"metadata.annotations[{one.Key}]: has no effect: {one.Reason}");
         foreach (var warning in denials.Concat(others).Take(WarningsMax)) request.Warnings.Add(warning);
-        if (policy.RestrictsAccess && ProxiesOf(request).Exists(IngressPolicy.IsOutdatedProxy))
-        {
-            request.Warnings.Add($"metadata.annotations: {Outdated}");
-        }
     }
 
     private string? ObstacleOf(AdmissionRequest request)
@@ -52,9 +47,9 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
             return "the built-in ingress does not serve it; use the annotations of its own controller";
         }
 
-        var proxies = ProxiesOf(request);
-        if (proxies.Count == 0) return "no ingress proxy runs yet; see the events of the Ingress";
-        return proxies.Exists(IngressPolicy.IsOutdatedProxy) ? Outdated : null;
+        var hasProxy = All<Lease>(request, BuiltInIngress.Namespace)
+            .Any(lease => BuiltInIngress.IsProxyObject(lease.Metadata.Namespace, lease.Metadata.Name));
+        return hasProxy ? null : "no ingress proxy runs yet; see the events of the Ingress";
     }
 
     private IngressPolicy? ServedPolicyOf(AdmissionRequest request)
@@ -66,9 +61,6 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
         return IngressPolicy.Of(ingress,
             host => All<IngressView>(request, ingress.Metadata.Namespace).Any(other => other.Hosts.Contains(host)));
     }
-
-    private List<Lease> ProxiesOf(AdmissionRequest request) => [.. All<Lease>(request, BuiltInIngress.Namespace)
-        .Where(lease => BuiltInIngress.IsProxyObject(lease.Metadata.Namespace, lease.Metadata.Name))];
 
     private IEnumerable<T> All<T>(AdmissionRequest request, string? @namespace) where T : class, IResource<T> =>
         context.Values.All<T>(request.View, @namespace).Select(one => one.Object);

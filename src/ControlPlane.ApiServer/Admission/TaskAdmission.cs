@@ -14,11 +14,7 @@ namespace ControlPlane.ApiServer.Admission;
 /// </summary>
 internal sealed class TaskAdmission(IAuthorizer authorizer) : AdmissionPlugin
 {
-    private const int Level = 8, DefaultLostAfterSeconds = 300, DefaultUnattachedSeconds = 900;
-
-    /// <summary>For <see cref="VersionLevelAdmission"/>: an older leader would start such a task empty.</summary>
-    public static (int Level, string Cause) RequiredLevel(JsonObject document, ResourceDescriptor resource) =>
-        (PodsIn(document, resource).Any(one => ReadsResults(one.Pod)) ? Level : 0, "a task that resumes or has inputs");
+    private const int DefaultLostAfterSeconds = 300, DefaultUnattachedSeconds = 900;
 
     public override bool Handles(in AdmissionTarget target) => target.Resource == Pod.Resource
         ? target.WritesObject || target.Subresource == EphemeralContainerRules.Subresource

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
-using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
@@ -15,16 +14,12 @@ internal sealed class VersionLevelAdmission(
     VersionGate versions, TimeProvider time, Func<JsonObject, ResourceDescriptor, (int Level, string Cause)> levelOf)
     : AdmissionPlugin
 {
-    // The floor follows the switch by a tick and a commit, which the first write after it must not overtake.
+    // The floor follows the allowed level by a tick and a commit, which the first write after it must not overtake.
     private static readonly TimeSpan FloorTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 
-    public override bool Handles(in AdmissionTarget target)
-    {
-        if (!target.CreatesObject && target.Operation != AdmissionOperation.Update) return false;
-        if (target.Resource.Group == "controlplane.dev") return true;
-        return target.Subresource is null && NewerInputs.MayBeIn(target.Resource);
-    }
+    public override bool Handles(in AdmissionTarget target) => target.Resource.Group == "controlplane.dev"
+        && (target.CreatesObject || target.Operation == AdmissionOperation.Update);
 
     public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) =>
         versions.Floor < VersionLevel.Current;
@@ -43,7 +38,7 @@ internal sealed class VersionLevelAdmission(
 
         var remedy = isAllowed
             ? "upgrade and start all servers; `controlplane member list -o json` shows their levels"
-            : $"upgrade all servers, then run `controlplane feature enable version-level-{level}`";
+            : "finish the upgrade; `controlplane status` names what it waits for";
         throw ApiErrors.Forbidden(request.Resource, request.Name,
             $"{cause} needs version level {level}, and the cluster's version floor is {versions.Floor}; {remedy}");
     }
@@ -54,7 +49,7 @@ internal sealed class VersionLevelAdmission(
         if (floor >= VersionLevel.Current) return null;
         var required = levelOf(request.Object!, request.Resource);
         if (required.Level <= floor) return null;
-        // With an external etcd the switch can be disabled again, and stored objects must stay writable.
+        // A restarted server reports earlier floors until it has applied its log. Stored objects stay writable.
         return request.OldObject is { } old && levelOf(old, request.Resource).Level >= required.Level ? null : required;
     }
 }

@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
@@ -122,6 +123,9 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// <summary>The highest version level whose formats may be written.</summary>
     internal int VersionFloor => _pipeline.Context.Versions.Floor;
 
+    /// <summary>The cluster's settings, as far as this server has applied them.</summary>
+    internal ClusterSettings Settings => _pipeline.Context.Store.Latest.Settings();
+
     /// <summary>Authorizes users of in-process components, such as the dashboard.</summary>
     public IAuthorizer Authorizer => _pipeline.Authorizer;
 
@@ -177,12 +181,13 @@ public sealed class ApiServerHost : IAsyncDisposable
         {
             // Assigned once the server is listening; only requests read it.
             var advertised = options.AdvertisedAddress ?? "";
-            var bootstrap = new Bootstrap(
-                pipeline, () => advertised, options.Ranges, logging.CreateLogger<Bootstrap>());
+            var bootstrap = new Bootstrap(pipeline, () => advertised, options.Ranges, logging.CreateLogger<Bootstrap>())
+            {
+                InitialSettings = options.InitialSettings,
+            };
             var connections =
                 new AgentConnections(options.Time, options.NodeLoss.GracePeriod) { OnHeartbeat = options.OnHeartbeat };
-            metrics.Add("controlplane_connected_nodes", "Nodes with a reachable agent.", () => connections.NodeCount);
-            metrics.Add("controlplane_agent_streams", "Agent streams to this server.", () => connections.Local.Count);
+            AddAgentMetrics(metrics, connections);
             var agents = new AgentStreamEndpoint(connections, tasks.Stopping);
             var logs = new AgentLogs(pipeline, connections);
             var sessions = new AgentSessions(pipeline, connections, options.Time, tasks.Stopping);
@@ -333,6 +338,12 @@ public sealed class ApiServerHost : IAsyncDisposable
         var timeout = (3 * electionTimeout) + TimeSpan.FromSeconds(1);
         var logger = logging.CreateLogger<StalenessMonitor>();
         tasks.Run("staleness-monitor", stopping => monitor.RunAsync(timeout, logger, stopping));
+    }
+
+    private static void AddAgentMetrics(MetricsPage metrics, AgentConnections connections)
+    {
+        metrics.Add("controlplane_connected_nodes", "Nodes with a reachable agent.", () => connections.NodeCount);
+        metrics.Add("controlplane_agent_streams", "Agent streams to this server.", () => connections.Local.Count);
     }
 
     private static ApiPipeline PreparePipeline(ApiServerOptions options, IReplicatedStore store)

@@ -96,6 +96,9 @@ public sealed record ApiServerOptions
     /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
     public RangeSettings Ranges { get; init; } = new();
 
+    /// <summary>The keys that a new cluster's settings have besides the features and the version level.</summary>
+    public IReadOnlyDictionary<string, string> InitialSettings { get; init; } = new Dictionary<string, string>();
+
     /// <summary>
     /// The time that <see cref="ApiServerHost.StopAsync"/> waits for in-flight requests. Watches close immediately.
     /// </summary>

@@ -37,6 +37,9 @@ internal sealed partial class Bootstrap(
     /// <summary>True once all objects exist.</summary>
     public bool IsDone => _isDone;
 
+    /// <inheritdoc cref="ApiServerOptions.InitialSettings"/>
+    public IReadOnlyDictionary<string, string> InitialSettings { get; init; } = new Dictionary<string, string>();
+
     private ClusterRanges CurrentRanges => StoredRanges.Of(pipeline.Context.Store.Latest);
 
     /// <summary>Creates the objects, retrying while the cluster has no leader.</summary>
@@ -126,13 +129,15 @@ internal sealed partial class Bootstrap(
         // A joining server's local state may be behind, so confirm with a linearizable read.
         var store = pipeline.Context.Store;
         if (!IsNew(store.Latest) || !IsNew(await store.ReadAsync(cancellationToken))) return;
+        var data = new JsonObject { [ClusterSettings.VersionLevelKey] = $"{VersionLevel.Current}" };
+        foreach (var feature in ClusterFeature.All) data[feature.Name] = "true";
+        foreach (var (key, value) in InitialSettings) data[key] = value;
         await EnsureAsync(ClusterFeature.Key, () => new()
         {
             ["apiVersion"] = "v1",
             ["kind"] = "ConfigMap",
             ["metadata"] = new JsonObject { ["name"] = ClusterFeature.Key.Name },
-            ["data"] = new JsonObject(
-                ClusterFeature.All.Select(feature => KeyValuePair.Create(feature.Name, (JsonNode?)"true"))),
+            ["data"] = data.DeepClone(),
         }, cancellationToken);
     }
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;
@@ -13,7 +12,7 @@ using ControlPlane.Replica;
 namespace ControlPlane.ApiServer.Hosting;
 
 /// <summary>
-/// Maintains Endpoints <c>default/kubernetes</c>. Each server lists itself, and one of them marks the others by their
+/// Maintains Endpoints <c>default/kubernetes</c>. Each server lists itself, and the leader marks the others by their
 /// state in the store's membership. It writes only when something changes (ADR 120).
 /// </summary>
 /// <param name="request">Returns the options of a write.</param>
@@ -26,8 +25,6 @@ internal sealed class EndpointPublisher(
 
     // Longer than an election, so that a busy server does not change every node's rules.
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(3);
-
-    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
 
     private readonly StuckMembers _stuck = new();
 
@@ -83,11 +80,6 @@ internal sealed class EndpointPublisher(
         }
 
         var stored = ServerAddresses.Read(StoredObjects.ToDocument(record));
-
-        // Probes would delay the startup.
-        var unclaimed = !isForced && IsMaintainer(stored) ? ServerAddresses.Unclaimed(stored, Members()) : [];
-        var probes = (await Task.WhenAll(unclaimed.Select(async address =>
-            (address, await RespondsAsync(address.Host, address.Port, cancellationToken))))).ToDictionary();
         if (!isForced && Decide(stored).SequenceEqual(stored)) return;
         await pipeline.ChangeAsync(Key, null, request(), existing =>
         {
@@ -99,18 +91,8 @@ internal sealed class EndpointPublisher(
         ImmutableList<ListedServer> Decide(ImmutableList<ListedServer> listed)
         {
             listed = addSelf(listed);
-            return IsMaintainer(listed)
-                ? ServerAddresses.Reconcile(listed, Members(), isComplete: store is IMemberOperations, probes) : listed;
+            return store.Leadership.IsLeader ? ServerAddresses.Reconcile(listed, Members()) : listed;
         }
-    }
-
-    // The leader, or if that runs an earlier release, the first live server that does not.
-    private bool IsMaintainer(ImmutableList<ListedServer> listed)
-    {
-        if (store.Leadership.Leader?.ToString() is not { } leader) return false;
-        var members = Members();
-        return Self.Member == (listed.Exists(one => one.Member == leader) ? leader
-            : listed.Find(one => members.GetValueOrDefault(one.Member))?.Member);
     }
 
     private Dictionary<string, bool> Members() => store.Members.ToDictionary(
@@ -119,21 +101,4 @@ internal sealed class EndpointPublisher(
     // The store derives UnreachableSince from its ticks anew at each one, so a step of the clock does not last.
     private bool IsReady(MemberStatus member) =>
         !_stuck.Contains(member.Id) && !(Time.GetUtcNow() - member.UnreachableSince > SilenceMax);
-
-    private async Task<bool> RespondsAsync(string otherHost, int otherPort, CancellationToken cancellationToken)
-    {
-        using var timeout = new CancellationTokenSource(ProbeTimeout, Time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
-        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        try
-        {
-            await socket.ConnectAsync(otherHost, otherPort, linked.Token);
-            return true;
-        }
-        catch (Exception failure) when (failure is SocketException or ArgumentException or OperationCanceledException)
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            return false;
-        }
-    }
 }

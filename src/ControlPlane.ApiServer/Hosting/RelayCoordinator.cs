@@ -15,8 +15,6 @@ namespace ControlPlane.ApiServer.Hosting;
 internal sealed class RelayCoordinator(
     AgentConnections connections, PipelineContext context, Func<SslClientAuthenticationOptions>? tls, ILogger logger)
 {
-    private const int RelayLevel = 4;
-
     // The rate of the leader's pings (ADR 140). An agent must leave a server within three of their rounds.
     private const double KeepAlivesPerSecond = 500;
 
@@ -57,7 +55,7 @@ internal sealed class RelayCoordinator(
     {
         var isAlone = context.Store.Members.Count <= 1;
         var hasLeader = context.Store.Leadership.Leader is not null;
-        var canRelay = !isAlone && tls is not null && context.Versions.Floor >= RelayLevel;
+        var canRelay = !isAlone && tls is not null;
         var self = context.Store.Leadership.Self.ToString();
         var listed = canRelay ? ListServers() : [];
         var others = listed.FindAll(one => one.Member != self);

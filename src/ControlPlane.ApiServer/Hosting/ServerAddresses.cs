@@ -5,7 +5,7 @@ using ControlPlane.Api.Documents;
 namespace ControlPlane.ApiServer.Hosting;
 
 /// <summary>One address in Endpoints <c>default/kubernetes</c>.</summary>
-/// <param name="Member">The ID of the member that published it, or "" if an earlier release did.</param>
+/// <param name="Member">The ID of the member that published it, or "" in an entry that was stored without one.</param>
 internal sealed record ListedServer(string Host, int Port, string Member, bool IsReady)
 {
     public (string, int) Address => (Host, Port);
@@ -33,43 +33,22 @@ internal static class ServerAddresses
     public static JsonArray ToSubsets(IEnumerable<ListedServer> servers) =>
         new([.. servers.OrderBy(server => !server.IsReady).GroupBy(server => server.Port).Select(ToSubset)]);
 
-    /// <summary>Lists a server once, in place of its earlier address and of an unclaimed entry for this one.</summary>
+    /// <summary>Lists a server once, in place of its earlier address.</summary>
     public static ImmutableList<ListedServer> With(ImmutableList<ListedServer> listed, ListedServer self)
     {
-        bool IsOwn(ListedServer one) => one.Member == self.Member || one.Member == "" && one.Address == self.Address;
+        bool IsOwn(ListedServer one) => one.Member == self.Member;
         var index = listed.FindIndex(IsOwn);
         return index < 0 ? listed.Add(self) : listed.RemoveAll(IsOwn).Insert(index, self);
     }
 
-    /// <summary>Marks dead servers as not ready and live ones as ready, and drops those that left.</summary>
+    /// <summary>Marks dead servers as not ready and live ones as ready, and drops those that are no members.</summary>
     /// <param name="members">Whether each member is reachable, by ID.</param>
-    /// <param name="isComplete">Whether <paramref name="members"/> includes dead servers. On etcd, it does not.</param>
-    /// <param name="probes">Whether each of <see cref="Unclaimed"/> accepts connections.</param>
     public static ImmutableList<ListedServer> Reconcile(
-        ImmutableList<ListedServer> listed, IReadOnlyDictionary<string, bool> members, bool isComplete,
-        IReadOnlyDictionary<(string, int), bool> probes)
-    {
-        var unlisted = members.Where(member => listed.TrueForAll(one => one.Member != member.Key)).ToList();
-
-        // A firewall can separate live servers' API ports, so a failed probe counts only if some server must be dead.
-        var hasDead = unlisted.Exists(member => !member.Value) || probes.Count > unlisted.Count;
-        return [.. listed.Select(Update).OfType<ListedServer>().Distinct()];
-
-        // Returns null for a server that has left.
-        ListedServer? Update(ListedServer one)
-        {
-            if (members.TryGetValue(one.Member, out var isReachable)) return one with { IsReady = isReachable };
-            if (unlisted.Count == 0) return isComplete || one.Member != "" ? null : one with { IsReady = false };
-            if (probes.TryGetValue(one.Address, out var responds)) return one with { IsReady = responds || !hasDead };
-            return one;
-        }
-    }
-
-    /// <summary>Returns the addresses that may belong to a member that runs an earlier release.</summary>
-    public static IEnumerable<(string Host, int Port)> Unclaimed(
         ImmutableList<ListedServer> listed, IReadOnlyDictionary<string, bool> members) =>
-        members.Keys.All(member => listed.Exists(one => one.Member == member)) ? []
-            : listed.Where(one => !members.ContainsKey(one.Member)).Select(one => one.Address).Distinct();
+    [
+        .. listed.Where(one => members.ContainsKey(one.Member))
+            .Select(one => one with { IsReady = members[one.Member] }).Distinct(),
+    ];
 
     private static JsonObject ToSubset(IGrouping<int, ListedServer> servers)
     {

@@ -94,7 +94,7 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
         }
         else if (!caller.IsIn(Caller.Masters))
         {
-            await RequireNewAsync(scope, body["podUids"] as JsonArray ?? [], cancellationToken);
+            await RequireNewAsync(scope, cancellationToken);
         }
 
         try
@@ -109,7 +109,7 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
     }
 
     // Otherwise a join token could be used to impersonate an existing node and read the Secrets of its pods.
-    private async Task RequireNewAsync(NodeScope scope, JsonArray podUids, CancellationToken cancellationToken)
+    private async Task RequireNewAsync(NodeScope scope, CancellationToken cancellationToken)
     {
         var view = await pipeline.Context.Store.ReadAsync(cancellationToken);
         if (view.Find(Node.Resource, null, scope.Pattern) is null) RequireNoAttachment(view, scope.Pattern);
@@ -118,8 +118,7 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
         {
             taken = FindReal(view, scope);
         }
-        else if (view.Find(Node.Resource, null, scope.Pattern) is { } node
-            && !LegacyNodes.MayAdopt(view, node, podUids))
+        else if (view.Find(Node.Resource, null, scope.Pattern) is not null)
         {
             taken = scope.Pattern;
         }

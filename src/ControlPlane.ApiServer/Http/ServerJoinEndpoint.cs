@@ -18,9 +18,6 @@ internal sealed class ServerJoinEndpoint(PipelineContext context, IServerAuthori
 {
     public const string TokensPath = MemberEndpoint.Root + "server-tokens";
 
-    // The version level of the table of joins. Servers below it also reject server tokens.
-    private const int JoinsLevel = 5;
-
     private const int HostSecretLength = 64;
 
     // Enough to copy the token to a host that is already running.
@@ -43,12 +40,6 @@ internal sealed class ServerJoinEndpoint(PipelineContext context, IServerAuthori
     private JsonObject CreateToken(SmallBody body)
     {
         var lifetime = JoinEndpoint.LifetimeOf(body, TokenLifetimeMax, "an hour") ?? TokenLifetimeDefault;
-        if (context.Versions.Floor < JoinsLevel)
-        {
-            throw ApiErrors.ForbiddenPath($"server tokens need version level {JoinsLevel}; upgrade all servers, and run"
-                + $" `controlplane feature enable version-level-{JoinsLevel}`");
-        }
-
         var (token, expires) = authority.IssueToken(lifetime);
         return new JsonObject { ["token"] = token, ["expires"] = Timestamps.Format(expires) };
     }

@@ -16,18 +16,14 @@ namespace ControlPlane.ApiServer.Identities;
 /// <summary>Creates a <see cref="CiIdentity"/> and its only token. The caller then binds roles to it.</summary>
 internal sealed class CiTokenEndpoint(ApiPipeline pipeline, TokenIssuer issuer)
 {
-    // Older servers reject these tokens.
-    private const int Level = 6;
     private const long SecondsMin = 600, SecondsMax = 1L << 32;
 
-    private bool IsAvailable => pipeline.Context.Versions.Floor >= Level;
-
-    /// <summary>GET reports whether the cluster supports these tokens, and POST issues one.</summary>
+    /// <summary>POST issues a token. Without the response to GET, 0.7 would issue one that renews itself.</summary>
     public async Task ServeAsync(HttpContext http)
     {
         if (HttpMethods.IsGet(http.Request.Method))
         {
-            await SmallBody.RespondAsync(http, new JsonObject { ["available"] = IsAvailable });
+            await SmallBody.RespondAsync(http, new JsonObject { ["available"] = true });
             return;
         }
 
@@ -60,11 +56,6 @@ internal sealed class CiTokenEndpoint(ApiPipeline pipeline, TokenIssuer issuer)
         // The role "edit" lacks the first, so a credential cannot create its successor.
         Require(caller, new("create", "rbac.authorization.k8s.io", "rolebindings", null, key.Namespace, null, ""));
         Require(caller, AccessRequest.For("create", key.Resource, key.Namespace));
-        if (!IsAvailable)
-        {
-            throw ApiErrors.BadRequest($"CI tokens need version level {Level}; upgrade all servers, then run "
-                + $"`controlplane feature enable version-level-{Level}`");
-        }
 
         var account = CiIdentity.AccountOf(identity.Namespace, identity.App);
         var accountUid = MetadataReader.Uid(pipeline.Context.Require(view, account).Value.Span);

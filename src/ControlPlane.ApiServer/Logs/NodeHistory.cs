@@ -35,12 +35,7 @@ internal sealed class NodeHistory(string node, IAgent agent, AgentStreamMessage 
             or IOException or WebSocketException or HttpRequestException or JsonException or ObjectDisposedException
             or OperationCanceledException)
         {
-            var reason = failure switch
-            {
-                OperationCanceledException => "its agent does not respond",
-                ApiException { Status.Code: 404 } => HistoryLine.OldAgent,
-                _ => failure.Message,
-            };
+            var reason = failure is OperationCanceledException ? "its agent does not respond" : failure.Message;
             return new(time.GetUtcNow(), HistoryKind.MissingNode, reason) { Node = node };
         }
     }

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Admission.PodSecurity;
 using ControlPlane.ApiServer.Admission.Tenancy;
@@ -41,8 +41,7 @@ internal static class AdmissionPlugins
         new LocalVolumeAdmission(pipeline.Authorizer),
         new DatabaseAdmission(pipeline.Authorizer),
         new HoldAdmission(pipeline.Context),
-        new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, ObjectValidation.RequiredLevel),
-        new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, TaskAdmission.RequiredLevel),
+        new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, FieldLevels.BuiltIn.Of),
 
         // After the built-in checks, and before anything is allocated or charged.
         new PolicyParamAdmission(pipeline.Context, pipeline.Authorizer),

@@ -81,8 +81,7 @@ public sealed class KeyRecords(IReplicatedStore store, string table)
 
     private async Task CommitAsync(Transaction transaction, CancellationToken cancellationToken)
     {
-        var isExempt = store is IVersionedStore { VersionFloor: >= VersionLevel.QuotaExemption };
-        var command = transaction with { IgnoresQuota = isExempt };
+        var command = transaction with { IgnoresQuota = true };
         var problem = await store.ProposeAsync(command, cancellationToken) switch
         {
             ProposalOutcome.Committed { Result: RejectedResult rejected } => rejected.Reason,

@@ -2,18 +2,18 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>Connects the feature switches of version levels to the store's version floor. Thread-safe.</summary>
+/// <summary>Connects the level that an upgrade has reached to the store's version floor. Thread-safe.</summary>
 internal sealed class VersionGate
 {
     private readonly IReplicatedStore _store;
 
     private VersionGate(IReplicatedStore store) => _store = store;
 
-    /// <summary>The level that the administrator has enabled.</summary>
-    public int Allowed => Math.Max(_store.Latest.Settings().HighestVersionLevel, VersionLevel.AutomaticMax);
+    /// <summary>The level that all servers, agents and proxies have reached.</summary>
+    public int Allowed => Math.Max(_store.Latest.Settings().VersionLevel, VersionLevel.Previous);
 
     /// <summary>
-    /// The highest level whose formats may be written. An external etcd has no floor, so there the switch decides.
+    /// The highest level whose formats may be written. On an external etcd, it is <see cref="Allowed"/>.
     /// </summary>
     public int Floor => _store is IVersionedStore versioned ? versioned.VersionFloor : Allowed;
 

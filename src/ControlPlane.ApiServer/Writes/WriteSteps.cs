@@ -38,7 +38,7 @@ internal static class WriteSteps
         DocumentReader.RequireKind(draft.Document, draft.Resource.Kind);
         RequireMatchingName(draft);
         FieldTracking.RemoveCopied(draft);
-        var sent = SpecToKeep(context, draft);
+        var sent = SpecToKeep(draft);
         Clean(draft);
         Default(context, draft);
         if (sent is not null) draft.Written = new(draft.Resource, sent, draft.Document["spec"], draft.Warnings);
@@ -65,7 +65,7 @@ internal static class WriteSteps
     {
         SetCreateMetadata(context, draft.Document.Metadata(), uid);
         KindTable.RulesOf(draft.Resource).PrepareForCreate(draft.Document, new(context.Now, uid, draft.Caller.Name));
-        DeriveConditions(context, draft);
+        DeriveConditions(draft);
         Validate(draft);
     }
 
@@ -78,7 +78,7 @@ internal static class WriteSteps
         CarryOverMetadata(metadata, existing.Metadata());
         var writer = new WriteContext(context.Now, metadata.Text("uid"), draft.Caller.Name);
         KindTable.RulesOf(draft.Resource).PrepareForUpdate(draft.Document, existing, draft.Subresource, writer);
-        DeriveConditions(context, draft);
+        DeriveConditions(draft);
         Validate(draft);
     }
 
@@ -212,18 +212,14 @@ internal static class WriteSteps
         rules.Default(existing);
     }
 
-    // The controllers of an earlier release expect the normal form.
-    private static JsonObject? SpecToKeep(PipelineContext context, Draft draft)
+    private static JsonObject? SpecToKeep(Draft draft)
     {
         if (draft.Subresource is not null || !WrittenSpec.AppliesTo(draft.Resource)) return null;
-        return context.Versions.Floor >= 8 ? draft.Document["spec"]?.DeepClone() as JsonObject : null;
+        return draft.Document["spec"]?.DeepClone() as JsonObject;
     }
 
-    private static void DeriveConditions(PipelineContext context, Draft draft)
-    {
-        if (context.Versions.Floor < 8) return;
+    private static void DeriveConditions(Draft draft) =>
         KindTable.RulesOf(draft.Resource).DeriveConditions(draft.Document, draft.OldObject);
-    }
 
     private static void Validate(Draft draft)
     {

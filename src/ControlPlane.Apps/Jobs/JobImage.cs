@@ -5,7 +5,6 @@ using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Recipes;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
-using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Sources;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;

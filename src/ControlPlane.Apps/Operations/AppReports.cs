@@ -10,7 +10,6 @@ using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli;
-using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Health.Objects;
 using ControlPlane.Platform;

@@ -30,12 +30,10 @@ internal sealed class RotationController : KeyedController<(string Namespace, st
 
     private readonly ConcurrentDictionary<(string, string), TimeSpan> _retryAt = [];
     private readonly Informer _servers;
-    private readonly Func<int> _versionFloor;
 
-    public RotationController(ControllerContext context, Func<int> versionFloor)
+    public RotationController(ControllerContext context)
         : base(context, "database-rotation-controller", WorkerCount)
     {
-        _versionFloor = versionFloor;
         _servers = context.Informers.For(DatabaseServer.Resource);
         _servers.OnChange(change => Queue.AddAfter((change.Latest.Namespace!, change.Latest.Name), ClientLead));
     }
@@ -65,9 +63,8 @@ internal sealed class RotationController : KeyedController<(string Namespace, st
     protected override async Task<SyncResult> SyncAsync(
         (string Namespace, string Name) key, CancellationToken cancellationToken)
     {
-        // Below level 8, a server of an earlier release would let anyone write the grant.
         var stored = ObjectOf(key);
-        if (stored is null || _versionFloor() < 8 || !MayRelease(stored.As<DatabaseServer>(), Context.Time.GetUtcNow()))
+        if (stored is null || !MayRelease(stored.As<DatabaseServer>(), Context.Time.GetUtcNow()))
         {
             _retryAt.TryRemove(key, out _);
             return SyncResult.Done();

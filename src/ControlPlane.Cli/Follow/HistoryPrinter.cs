@@ -35,14 +35,8 @@ internal sealed class HistoryPrinter(
 
     public long LineCount { get; private set; }
 
-    /// <summary>Called after each read that lacks nodes because their agents are too old.</summary>
-    public Func<IReadOnlySet<string>, Task>? OnOldNodes { get; init; }
-
     /// <summary>Called if the first read finds no line. It may throw to reject a misspelled name.</summary>
     public Func<Task>? OnEmpty { get; init; }
-
-    /// <summary>Returns whether a server may have rejected the route because it is older than 0.5.</summary>
-    public static bool IsUnavailable(ApiException error) => error.Status.Code is 403 or 404 or 405;
 
     /// <summary>Returns a notice as a sentence that names its node, and the text of any other line.</summary>
     public static string Describe(HistoryLine line) => line.Kind switch
@@ -106,7 +100,6 @@ internal sealed class HistoryPrinter(
         _missingNodeCount = 0;
         int? agentCount = null;
         var hasNodeLines = false;
-        var oldNodes = new HashSet<string>();
         await using var lines = read(query, stop).GetAsyncEnumerator(stop);
         while (await FlushUnlessReadyAsync(lines.MoveNextAsync()))
         {
@@ -118,8 +111,7 @@ internal sealed class HistoryPrinter(
                     agentCount = line.AgentCount;
                     break;
                 case HistoryKind.MissingNode:
-                    if (line.Text == HistoryLine.OldAgent) oldNodes.Add(line.Label);
-                    else _missingNodeCount++;
+                    _missingNodeCount++;
                     Warn(line.Label, Describe(line));
                     break;
                 case HistoryKind.Gap:
@@ -132,7 +124,6 @@ internal sealed class HistoryPrinter(
             }
         }
 
-        if (oldNodes.Count > 0 && OnOldNodes is not null) await OnOldNodes(oldNodes);
         return hasNodeLines || _missingNodeCount == 0 || _missingNodeCount != agentCount;
     }
 

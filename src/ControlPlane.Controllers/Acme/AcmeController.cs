@@ -130,7 +130,7 @@ internal sealed class AcmeController : IController
     // The CA may reach any proxy. One that stays silent is probably on a lost node, and must not block renewals.
     private async Task WhenServedAsync(string challenge, CancellationToken cancellationToken)
     {
-        bool Serves(string[]? challenges) => challenges?.Contains(challenge) == true;
+        bool Serves(string[] challenges) => challenges.Contains(challenge);
         var proxies = await Poll.UntilAsync(
             () => Task.FromResult(AcmeSweep.ChallengesOfProxies(new CacheWorld(_proxies, _context.Time.GetUtcNow()))),
             all => all.Count > 0 && all.TrueForAll(Serves), TimeSpan.FromMilliseconds(100), ProxyTimeout, _context.Time,

@@ -54,13 +54,13 @@ internal sealed class AcmeSweep
     public List<(AcmeHost Host, DateTimeOffset ExpiresAt)> Overdue { get; }
 
     /// <summary>Returns what each ready proxy serves, or null for a proxy of a release without ACME.</summary>
-    public static List<string[]?> ChallengesOfProxies(World world) =>
+    public static List<string[]> ChallengesOfProxies(World world) =>
     [
         .. from lease in world.All<Lease>(BuiltInIngress.Namespace)
            where BuiltInIngress.IsProxyObject(lease.Metadata.Namespace, lease.Metadata.Name)
            let pod = world.Get<Pod>(BuiltInIngress.Namespace, lease.Metadata.Name)
            where pod is { IsReady: true, IsAlive: true } && pod.Metadata.Uid == lease.Spec.HolderIdentity
-           select lease.Metadata.Annotations?.GetValueOrDefault(AcmeHost.ChallengesAnnotation)?.Split(' '),
+           select lease.Metadata.Annotations?.GetValueOrDefault(AcmeHost.ChallengesAnnotation)?.Split(' ') ?? [],
     ];
 
     private static IngressClaims ClaimsIn(World world) => IngressClaims.Of(
@@ -72,7 +72,7 @@ internal sealed class AcmeSweep
         && _world.Get<CustomResourceDefinition>(null, "certificates.cert-manager.io") is null;
 
     private bool IsDue(
-        AcmeHost host, HostState state, AcmeSettings settings, OrderBudget budget, List<string[]?> proxies)
+        AcmeHost host, HostState state, AcmeSettings settings, OrderBudget budget, List<string[]> proxies)
     {
         var now = _world.Now;
         var dueAt = state.DueAt(host, settings);
@@ -93,11 +93,6 @@ internal sealed class AcmeSweep
         {
             Report("CertificateNotOrdered", $"the namespace has used its {settings.OrdersPerDay} orders per day; wait "
                 + $"until {Timestamps.Format(until)}, or have an administrator raise {AcmeSettings.BudgetAnnotation}");
-        }
-        else if (proxies.Contains(null))
-        {
-            Report("CertificateNotOrdered", "a proxy of an earlier release is running; upgrade its agent and run: "
-                + $"kubectl -n {BuiltInIngress.Namespace} rollout restart daemonset/{BuiltInIngress.Name}");
         }
         else return proxies.Count > 0;
 

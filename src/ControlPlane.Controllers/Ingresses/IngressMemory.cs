@@ -29,9 +29,6 @@ internal sealed class IngressMemory
         return _previousWarnings.GetValueOrDefault(uid, []).Except(messages);
     }
 
-    /// <summary>Returns whether the last sweep has seen a problem.</summary>
-    public bool WasSeen(string uid, string message) => _previous.ContainsKey((uid, message));
-
     /// <summary>Returns whether an Ingress's problem needs an event, and if so assumes that it gets one.</summary>
     public bool ShouldReport(string uid, string message, DateTimeOffset now)
     {

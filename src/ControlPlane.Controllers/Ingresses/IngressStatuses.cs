@@ -18,8 +18,6 @@ internal sealed class IngressStatuses
     // Bounds the events of one Ingress.
     private const int ProblemsMax = 5;
 
-    private const string NotEnforced = $"{IngressPolicy.OutdatedProxy}; {IngressPolicy.OutdatedProxyRemedy}";
-
     private readonly World _world;
     private readonly IngressClaims _claims;
     private readonly List<IngressClassView> _classes;
@@ -29,7 +27,6 @@ internal sealed class IngressStatuses
     private readonly List<LoadBalancerIngress> _addresses = [], _reportedAddresses = [];
     private readonly List<(string Reason, string Message)> _proxyProblems = [];
     private readonly Dictionary<(string?, string, bool), string?> _passwordProblems = [];
-    private readonly bool _hasOutdatedProxy;
 
     public IngressStatuses(World world, List<IngressView> served, IngressClaims claims, IngressMemory memory)
     {
@@ -37,7 +34,6 @@ internal sealed class IngressStatuses
         _claims = claims;
         _classes = [.. world.All<IngressClassView>()];
         _memory = memory;
-        _hasOutdatedProxy = world.All<Lease>(BuiltInIngress.Namespace).Any(IngressPolicy.IsOutdatedProxy);
         _served = [.. served.Select(ingress => (ingress.Metadata.Namespace, ingress.Metadata.Name))];
         foreach (var ingress in claims.Admitted)
         {
@@ -90,8 +86,7 @@ internal sealed class IngressStatuses
 
         // Another Ingress can lift a denial, which a reader of this Ingress alone cannot see.
         var isLifted = IngressPolicy.Of(ingress).Denials.Count > 0;
-        if (!_hasOutdatedProxy && policy.Denials.Count == 0
-            && (isLifted || _memory.WasSeen(ingress.Metadata.Uid, NotEnforced)))
+        if (isLifted && policy.Denials.Count == 0)
         {
             Report("Normal", IngressPolicy.EnforcedReason, "all proxies enforce the access rules");
         }
@@ -99,7 +94,7 @@ internal sealed class IngressStatuses
         var problems = ProblemsOf(policy).Concat(_proxyProblems).Concat(ProblemsOf(ingress))
             .Distinct().Take(ProblemsMax).ToList();
         foreach (var (reason, message) in problems) Report("Warning", reason, message);
-        Withdraw([.. problems.Select(problem => problem.Message).Where(message => message != NotEnforced)]);
+        Withdraw([.. problems.Select(problem => problem.Message)]);
         if (problems.Count == 0 && _addresses.Count == 0)
         {
             Report("Normal", "WaitingForProxy", "waiting for the proxy; see: "
@@ -166,8 +161,7 @@ internal sealed class IngressStatuses
 
     private IEnumerable<(string Reason, string Message)> ProblemsOf(IngressPolicy policy)
     {
-        if (policy.RestrictsAccess && _hasOutdatedProxy) yield return (IngressPolicy.NotEnforcedReason, NotEnforced);
-        foreach (var denial in _hasOutdatedProxy ? [] : policy.Denials)
+        foreach (var denial in policy.Denials)
         {
             var message = $"all requests get 403: {denial}; {AnnotationProblem.DenialRemedy}";
             yield return (IngressPolicy.DeniedReason, message);

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -18,7 +17,7 @@ internal sealed class AttributesClassProtection : KeyedController<string>
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(2);
 
-    private readonly Informer _classes, _claims, _volumes, _configMaps;
+    private readonly Informer _classes, _claims, _volumes;
     private readonly PlanExecutor _executor;
 
     public AttributesClassProtection(ControllerContext context)
@@ -27,18 +26,12 @@ internal sealed class AttributesClassProtection : KeyedController<string>
         _classes = context.Informers.For(CsiKinds.AttributesClasses);
         _claims = context.Informers.For(PersistentVolumeClaim.Resource);
         _volumes = context.Informers.For(PersistentVolume.Resource);
-        _configMaps = context.Informers.For(ConfigMap.Resource);
         _executor = new(context.Client, context.Events, Name);
         _classes.OnChange(change => Queue.Add(change.Name.Name));
-        _configMaps.OnChange(change =>
-        {
-            if (change.Latest.Key != ClusterFeature.Key) return;
-            foreach (var item in _classes.Cache.All()) Queue.Add(item.Name);
-        });
     }
 
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) => Task.WhenAll(
-        ((Informer[])[_classes, _claims, _volumes, _configMaps]).Select(one => one.WhenSynced(cancellationToken)));
+        ((Informer[])[_classes, _claims, _volumes]).Select(one => one.WhenSynced(cancellationToken)));
 
     protected override async Task<SyncResult> SyncAsync(string key, CancellationToken cancellationToken)
     {
@@ -52,8 +45,7 @@ internal sealed class AttributesClassProtection : KeyedController<string>
             if (await IsUsedAsync(item, cancellationToken)) return SyncResult.Done(PollInterval);
             finalizers.Remove(Finalizer);
         }
-        else if (IsRollbackRuledOut()) finalizers.Add(Finalizer);
-        else return SyncResult.Done();
+        else finalizers.Add(Finalizer);
 
         var patch = new JsonObject();
         patch.Metadata()["finalizers"] = new JsonArray([.. finalizers.Select(name => (JsonNode)name)]);
@@ -61,9 +53,6 @@ internal sealed class AttributesClassProtection : KeyedController<string>
         Context.ReportRejection(Name, item, outcome);
         return outcome is PlanOutcome.Succeeded ? SyncResult.Done() : SyncResult.Failed();
     }
-
-    // A server of 0.3 would never remove the finalizer.
-    private bool IsRollbackRuledOut() => _configMaps.Settings().IsEnabled(ClusterFeature.VersionLevel5);
 
     private async Task<bool> IsUsedAsync(ResourceObject item, CancellationToken cancellationToken)
     {

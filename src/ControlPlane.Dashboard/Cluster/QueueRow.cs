@@ -25,7 +25,6 @@ internal sealed record QueueRow(
 
     public ComputeAmounts Requested { get; private init; }
 
-    /// <summary>Zero below version level 7.</summary>
     public ComputeAmounts Entitled { get; private init; }
 
     public long PreemptedCount { get; private init; }

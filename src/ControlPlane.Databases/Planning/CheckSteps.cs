@@ -30,7 +30,7 @@ internal static class CheckSteps
 
     public static DatabaseStep? Before(DatabaseWorld world, string member, JsonObject wanted)
     {
-        if (!world.HasLevel8) return null;
+        if (!world.IsRunByController) return null;
         var check = !world.IsUp(member) ? null
             : CheckCapacity(world, member, wanted) ?? CheckServer(world, member, wanted);
         return check ?? world.RemovePodNamed(world.Declared.CheckPodName);

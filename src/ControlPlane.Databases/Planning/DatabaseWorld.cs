@@ -32,8 +32,8 @@ internal sealed record DatabaseWorld(
     /// <summary>False for the dashboard, whose releases change no setting.</summary>
     public bool CanExec { get; init; } = true;
 
-    /// <summary>Whether the controller runs the planner, and may store the fields of version level 8.</summary>
-    public bool HasLevel8 { get; init; }
+    /// <summary>False if a client runs the planner, which has no status to store its progress in.</summary>
+    public bool IsRunByController { get; init; }
 
     /// <summary>After a rotation: the pods and workloads that may name its Secrets, and its apps' configs.</summary>
     public DatabaseSnapshot Readers { get; init; } = new([]);

@@ -149,7 +149,7 @@ internal static class MemberSteps
         var history = world.Operation.Id;
 
         // The controller of an earlier release would never make commits wait for a standby.
-        var commitsAlone = stored is not null && world.HasLevel8;
+        var commitsAlone = stored is not null && world.IsRunByController;
         var preparation = (hasPatroni ? world.RemovePod(First) : null)
             ?? PatroniSteps.Reset(world, history, commitsAlone)
             ?? DatabaseMembers.Added.FirstStep(member => ClaimSteps.CreateFor(world, member));

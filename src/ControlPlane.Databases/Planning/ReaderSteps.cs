@@ -22,8 +22,7 @@ internal static class ReaderSteps
 
     public static DatabaseStep? Restart(DatabaseWorld world)
     {
-        // Below level 8, a server of an earlier release would let anyone write the grant.
-        if (!world.HasLevel8 || world.Request.Action != DatabaseAction.Rotate) return null;
+        if (!world.IsRunByController || world.Request.Action != DatabaseAction.Rotate) return null;
         var grant = world.Server!.Metadata.Annotations?.GetValueOrDefault(DatabaseAnnotations.MayRestart)?.Split(' ');
         if (grant is null || grant[0] != world.Request.Token || !HasPublishedNewPassword(world)) return null;
         return Workloads.Where(resource => grant.Contains(resource.Plural)).FirstStep(

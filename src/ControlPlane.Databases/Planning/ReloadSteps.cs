@@ -24,7 +24,8 @@ internal static class ReloadSteps
     /// <returns>Null if the change needs a restart, whatever the server reports.</returns>
     public static DatabaseStep? Begin(DatabaseWorld world, string member, JsonObject wanted, DatabaseStep restart)
     {
-        if (!world.HasLevel8 || world.Database.Engine != DatabaseEngine.Postgres || !world.IsReady(member)) return null;
+        if (!world.IsRunByController) return null;
+        if (world.Database.Engine != DatabaseEngine.Postgres || !world.IsReady(member)) return null;
         var stored = world.SetOf(member)!;
         if (!JsonNode.DeepEquals(WithoutParameters(stored), WithoutParameters(wanted))) return null;
         if (stored.Text("spec", "updateStrategy", "type") == "OnDelete") return null;

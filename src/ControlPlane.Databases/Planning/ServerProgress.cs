@@ -109,7 +109,7 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
             HasNewRequest = _server.Spec.Request?.Token == TokenOf(status),
         };
         var described = report.ToStatus() with { RequestToken = TokenOf(status) };
-        var hasRun = world.HasLevel8 && described.Conditions.IsTrue(DatabaseCondition.Applied);
+        var hasRun = world.IsRunByController && described.Conditions.IsTrue(DatabaseCondition.Applied);
         return hasRun ? described with { AppliedSpec = SettingsOf(_server.Spec) } : described;
     }
 
@@ -143,7 +143,7 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
         var spec = _server.Spec;
         var changesVersion = request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade
             || (request.Action == DatabaseAction.Restore && spec.Version > world.DataVersion);
-        var needsPin = world.HasLevel8 && changesVersion && request.Version is null;
+        var needsPin = world.IsRunByController && changesVersion && request.Version is null;
         return needsPin ? request with { Version = spec.Version, Image = spec.Image } : request;
     }
 
@@ -156,7 +156,7 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
             status = status with { LastOperation = replaced with { Failure = failure } };
         }
 
-        if (world.HasLevel8 && request is { Action: DatabaseAction.Apply, Token: { } token })
+        if (world.IsRunByController && request is { Action: DatabaseAction.Apply, Token: { } token })
         {
             status = status with { AppliedToken = token };
         }

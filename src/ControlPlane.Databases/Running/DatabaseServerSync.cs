@@ -20,7 +20,7 @@ namespace ControlPlane.Databases.Running;
 /// <summary>What the leader knows beyond the API's objects.</summary>
 /// <param name="ClusterId">Changes when the cluster is restored from a backup.</param>
 /// <param name="UnarchivedClaims">Those whose newest commits cannot be recovered, as NAMESPACE/NAME.</param>
-internal sealed record LeaderState(string ClusterId, int VersionFloor, IReadOnlyCollection<string> UnarchivedClaims);
+internal sealed record LeaderState(string ClusterId, IReadOnlyCollection<string> UnarchivedClaims);
 
 /// <summary>Takes one step for a DatabaseServer, and stores its status. It keeps nothing between calls.</summary>
 internal sealed class DatabaseServerSync(
@@ -45,7 +45,7 @@ internal sealed class DatabaseServerSync(
             ?? DatabasePlanner.Begin(new() { Action = DatabaseAction.Repair }, DatabaseRunner.NewToken(16));
         var declared = new DatabaseObjects(stem, @namespace, DatabaseWorld.TargetOf(spec, operation.Request));
         var world = await runner.ReadAsync(declared, operation, server, stop);
-        world = world with { HasLevel8 = leader.VersionFloor >= 8 };
+        world = world with { IsRunByController = true };
         if (server is { Metadata.IsBeingDeleted: true })
         {
             return await RunAsync(world, ServerSteps.Release(world, stored!.ToDocument(), leader.ClusterId), stop);

@@ -13,7 +13,7 @@ internal sealed record ServerList(
     public static readonly ServerList Empty = new(
         null, ImmutableSortedDictionary.Create<string, ServerListEntry>(StringComparer.Ordinal), Revision.Zero);
 
-    /// <summary>The servers' version levels, by name. Servers below level 5 do not register theirs.</summary>
+    /// <summary>The servers' version levels, by name.</summary>
     public ImmutableDictionary<string, ServerListEntry> Levels { get; init; } =
         ImmutableDictionary<string, ServerListEntry>.Empty;
 

@@ -32,15 +32,12 @@ internal static class IngressProblems
         foreach (var item in cluster.Supporting)
         {
             if (item.View is not IngressView ingress) continue;
-            if (IngressPolicy.Of(ingress) is not { RestrictsAccess: true } policy) continue;
+            if (IngressPolicy.Of(ingress).Denials.Count == 0) continue;
             var latest = cluster.EventsAbout(item.Object.Uid)
-                .Where(one => one.Reason is IngressPolicy.NotEnforcedReason or IngressPolicy.EnforcedReason
-                    || (one.Reason == IngressPolicy.DeniedReason && policy.Denials.Count > 0))
-                .MaxBy(one => (ClusterSnapshot.TimeOf(one), one.Reason != IngressPolicy.NotEnforcedReason));
-            if (latest is null or { Reason: IngressPolicy.EnforcedReason }) continue;
-
-            var what = latest.Reason == IngressPolicy.DeniedReason ? "denies all requests" : "is not protected";
-            yield return ProblemOf(item, what, latest);
+                .Where(one => one.Reason is IngressPolicy.DeniedReason or IngressPolicy.EnforcedReason)
+                .MaxBy(ClusterSnapshot.TimeOf);
+            if (latest is not { Reason: IngressPolicy.DeniedReason }) continue;
+            yield return ProblemOf(item, "denies all requests", latest);
         }
     }
 

@@ -8,7 +8,7 @@ namespace ControlPlane.Health.Objects;
 internal sealed record PoolCapacity(
     ComputeAmounts Total, ComputeAmounts Free, ComputeAmounts LargestNode, string? NextQueue)
 {
-    /// <summary>Reads the scheduler's figures, or below version level 7 adds up the nodes.</summary>
+    /// <summary>Reads the scheduler's figures, or adds up the nodes if the viewer may not.</summary>
     /// <returns>Null if the viewer may read neither.</returns>
     public static PoolCapacity? Of(ClusterSnapshot cluster)
     {

@@ -83,7 +83,7 @@ internal static class WarningReasons
         [nameof(ClaimProblems)] =
             ["ClaimLost", "ClaimMisbound", "FailedBinding", "ProvisioningFailed", "VolumeMismatch"],
         [nameof(IngressProblems)] =
-            ["AccessDenied", "NoIngressClass", "NoIngressNodes", "OverBudget", "RulesNotEnforced"],
+            ["AccessDenied", "NoIngressClass", "NoIngressNodes", "OverBudget"],
         [nameof(CertificateProblems)] = ["CertificateFailed", "CertificateNotOrdered"],
         [nameof(BackupProblems)] = ["VolumeBackupIncomplete", "VolumeBackupProblem"],
         [nameof(AutoscalerProblems)] =

@@ -76,8 +76,7 @@ internal static class BackupRules
             };
         }
 
-        // Servers of 0.4 include build caches.
-        foreach (var claim in ClaimsWith(leader, Missing).Where(claim => !DisposableClaims.IsBuildCache(claim)))
+        foreach (var claim in ClaimsWith(leader, Missing))
         {
             yield return new($"claim {claim}", "has no backup schedule, and no backup of the last week",
                 $"kubectl annotate pvc -n {claim.Replace('/', ' ')} controlplane.dev/backup-schedule=@daily "

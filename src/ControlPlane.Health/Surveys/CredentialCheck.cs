@@ -21,7 +21,7 @@ internal static class CredentialCheck
             select new Finding(DoctorCheck.Certificates, IsError: false,
                 $"the CI credential {subject.Text("namespace")}/{subject.Text("name")} can renew its access to "
                     + $"{binding.Namespace} without limit",
-                "at version level 6, replace it with `controlplane app credential`, then run: "
+                "replace it with `controlplane app credential`, then run: "
                     + $"controlplane delete rolebinding {binding.Name} -n {binding.Namespace}");
     }
 }

@@ -1,17 +1,16 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Client;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Health.Surveys;
 
 /// <summary>
-/// Names the Ingresses that are closed, unprotected or without a proxy. It reads their annotations itself, so that a
+/// Names the Ingresses that are closed or without a proxy. It reads their annotations itself, so that a
 /// new binary can check a cluster before its upgrade.
 /// </summary>
-internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedProxy, IEnumerable<Event> warnings)
+internal sealed class IngressCheck(List<IngressView> served, IEnumerable<Event> warnings)
 {
     // The first Ingress starts the proxy.
     private static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(1);
@@ -24,18 +23,15 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
 
     private List<Finding> Unserved { get; init; } = [];
 
-    /// <summary>The Ingresses that are served today, and respond with 403 once the proxies are upgraded.</summary>
-    public IEnumerable<Finding> ClosedByUpgrade => hasOutdatedProxy ? served.SelectMany(DenialsOf) : [];
-
     public static Task<IEnumerable<Finding>> RunAsync(
         IResourceClient client, TimeProvider time, CancellationToken cancellationToken) => ObjectReads.RunAsync(
         async stop => (await ReadAsync(client, stop)).Find(time.GetUtcNow()),
         error => [ObjectReads.NotChecked(error).ToFinding(DoctorCheck.Network)], cancellationToken);
 
-    public static async Task<IngressCheck> ReadAsync(IResourceClient client, CancellationToken stop)
+    private static async Task<IngressCheck> ReadAsync(IResourceClient client, CancellationToken stop)
     {
         var ingresses = await client.ListAsync<IngressView>(ListQuery.All, stop);
-        if (ingresses.Count == 0) return new([], hasOutdatedProxy: false, []);
+        if (ingresses.Count == 0) return new([], []);
         var classes = await client.ListAsync<IngressClassView>(ListQuery.All, stop);
         var settings = await client.GetSettingsAsync(stop);
         var served = BuiltInIngress.Select(ingresses, classes, settings);
@@ -43,9 +39,8 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
                        let cause = BuiltInIngress.FindMissingClass(ingress, classes, settings)
                        where cause is not null
                        select About(ingress, "is not served", cause) with { IsError = false };
-        var leases = await client.ListAsync<Lease>(new ListQuery(BuiltInIngress.Namespace), stop);
         var query = new ListQuery(null, FieldSelector: "involvedObject.kind=Ingress,type=Warning");
-        return new(served, leases.Any(IngressPolicy.IsOutdatedProxy), await client.ListAsync<Event>(query, stop))
+        return new(served, await client.ListAsync<Event>(query, stop))
         {
             Unserved = [.. unserved],
         };
@@ -57,12 +52,6 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
         foreach (var ingress in served)
         {
             foreach (var denial in DenialsOf(ingress)) yield return denial;
-            if (hasOutdatedProxy && IngressPolicy.Of(ingress) is { RestrictsAccess: true, Denials.Count: 0 })
-            {
-                yield return About(
-                    ingress, $"is not protected: {IngressPolicy.OutdatedProxy}", IngressPolicy.OutdatedProxyRemedy);
-            }
-
             if (ingress.Status?.LoadBalancer?.Ingress is [_, ..]) continue;
             var cause = _causes[ingress.Metadata.Uid].FirstOrDefault();
             if (cause is null && now - ingress.Metadata.CreationTimestamp < StartTimeout) continue;
@@ -80,10 +69,9 @@ internal sealed class IngressCheck(List<IngressView> served, bool hasOutdatedPro
 
     private IEnumerable<Finding> DenialsOf(IngressView ingress)
     {
-        var what = hasOutdatedProxy ? "will respond with 403 after the upgrade" : "responds with 403";
         bool IsOwnHost(string host) =>
             _owners.GetValueOrDefault(host)?.Metadata.Namespace == ingress.Metadata.Namespace;
         return IngressPolicy.Of(ingress, IsOwnHost).Denials
-            .Select(denial => About(ingress, $"{what}: {denial}", AnnotationProblem.DenialRemedy));
+            .Select(denial => About(ingress, $"responds with 403: {denial}", AnnotationProblem.DenialRemedy));
     }
 }

@@ -16,6 +16,7 @@ internal static class SurveyRules
     [
         .. MemberRules.All, .. AgentRules.All, .. HostRules.All, .. StoreRules.All, .. CertificateRules.All,
         .. ImageRules.All, .. BackupRules.All, .. StorageRules.All, .. ConfigurationRules.All, .. CredentialRules.All,
+        .. UpgradeRules.All,
     ];
 
     /// <summary>Returns the name of the rule in a problem's ID, which is <c>RULE</c> or <c>RULE:KEY</c>.</summary>

@@ -8,19 +8,16 @@ internal static unsafe partial class Descriptors
 {
     private const int SocketLevel = 1, Rights = 1, PeerCredentials = 17;
     private const int DontWait = 0x40, NoSignal = 0x4000, CloseOnExec = 0x40000000;
-    private const int PidfdOpen = 434, PidfdGetfd = 438;
 
     // CMSG_LEN(sizeof(int)).
     private const int RightsLength = 20;
-
-    public static uint UserId => GetUserId();
 
     /// <summary>Returns whether the peer of a Unix socket runs as this process's user.</summary>
     public static bool IsSameUser(Socket channel)
     {
         Span<uint> pidUidGid = stackalloc uint[3];
         channel.GetRawSocketOption(SocketLevel, PeerCredentials, MemoryMarshal.AsBytes(pidUidGid));
-        return pidUidGid[1] == UserId;
+        return pidUidGid[1] == GetUserId();
     }
 
     /// <summary>Sends a copy of a socket over a Unix socket. If that fails, the peer receives none.</summary>
@@ -36,16 +33,6 @@ internal static unsafe partial class Descriptors
         RightsMessage rights = default;
         return Transfer(channel, ref rights, isSend: false) > 0 && rights is (RightsLength, SocketLevel, Rights, _)
             ? new(new SafeSocketHandle(rights.Descriptor, ownsHandle: true)) : null;
-    }
-
-    /// <summary>Copies a socket of another process. Returns null if it is closed or the kernel denies that.</summary>
-    public static Socket? CopyFrom(int pid, int descriptor)
-    {
-        var process = Call(PidfdOpen, pid, 0, 0);
-        if (process < 0) return null;
-        var copy = Call(PidfdGetfd, process, descriptor, 0);
-        _ = Close((int)process);
-        return copy < 0 ? null : new(new SafeSocketHandle(copy, ownsHandle: true));
     }
 
     private static nint Transfer(Socket channel, ref RightsMessage rights, bool isSend)
@@ -67,12 +54,6 @@ internal static unsafe partial class Descriptors
 
     [LibraryImport("libc", EntryPoint = "recvmsg")]
     private static partial nint ReceiveMessage(int socket, nint* message, int flags);
-
-    [LibraryImport("libc", EntryPoint = "syscall")]
-    private static partial nint Call(nint number, nint first, nint second, nint third);
-
-    [LibraryImport("libc", EntryPoint = "close")]
-    private static partial int Close(int descriptor);
 
     [LibraryImport("libc", EntryPoint = "geteuid")]
     private static partial uint GetUserId();

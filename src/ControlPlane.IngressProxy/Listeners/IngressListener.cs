@@ -38,7 +38,7 @@ internal sealed class IngressListener(
     private int _connectionCount;
 
     /// <summary>Gets the listening socket of another proxy for a key of <see cref="Share"/>, or null.</summary>
-    public Func<string, IPEndPoint, CancellationToken, Task<Socket?>>? Inherit { get; init; }
+    public Func<string, CancellationToken, Task<Socket?>>? Inherit { get; init; }
 
     /// <summary>Whether a peer may send a PROXY protocol header. Asked for each connection.</summary>
     public Func<IPAddress, bool> IsTcpBalancer { get; init; } = _ => false;
@@ -68,7 +68,7 @@ internal sealed class IngressListener(
         await DisposeAsync();
         Address = _requested = requested;
         var key = $"{(certificateFor is null ? "http" : "https")}://{requested}";
-        var socket = isNew && Inherit is not null ? await Inherit(key, requested, cancellationToken) : null;
+        var socket = isNew && Inherit is not null ? await Inherit(key, cancellationToken) : null;
         if (socket is null && (Error = _guard.Check(requested, SocketType.Stream)) is not null) return;
         try
         {

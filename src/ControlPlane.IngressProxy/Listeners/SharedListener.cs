@@ -72,24 +72,18 @@ internal sealed class SharedListener(Socket socket, TimeProvider time) : IConnec
             try
             {
                 accepted = await socket.AcceptAsync(_unbound.Token);
-
-                // A proxy that cannot hand over sets a zero linger time when it closes its copy of the listener.
                 accepted.NoDelay = true;
-                accepted.LingerState = new(enable: false, 0);
                 return _connections.Create(accepted);
             }
             catch (OperationCanceledException)
             {
                 break;
             }
-            catch (SocketException error)
+            catch (SocketException)
             {
-                // Such a proxy can also disconnect the listener. Other causes are a reset or a lack of descriptors.
+                // The client has reset the connection, or this process lacks descriptors.
                 accepted?.Dispose();
-                if (error.SocketErrorCode != SocketError.InvalidArgument || !TryListenAgain())
-                {
-                    await Task.Delay(RetryInterval, time, CancellationToken.None);
-                }
+                await Task.Delay(RetryInterval, time, CancellationToken.None);
             }
         }
 
@@ -105,18 +99,5 @@ internal sealed class SharedListener(Socket socket, TimeProvider time) : IConnec
         lock (_lock) socket.Dispose();
         _connections.Dispose();
         return default;
-    }
-
-    private bool TryListenAgain()
-    {
-        try
-        {
-            socket.Listen(Backlog);
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
     }
 }

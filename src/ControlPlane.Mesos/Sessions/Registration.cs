@@ -57,18 +57,8 @@ internal sealed class Registration(ControllerContext context)
         var stored = await StoreAsync(user, info, cancellationToken);
         var isRevocable = info.Capabilities.Any(capability => capability.Type == CapabilityType.RevocableResources);
         if (isRevocable == (stored.As<Framework>().Spec.Revocable == true)) return stored;
-        try
-        {
-            var patch = new JsonObject { ["spec"] = new JsonObject { ["revocable"] = isRevocable } };
-            return await context.Client.MergePatchAsync(stored.Key, patch, cancellationToken, query: Write);
-        }
-        catch (ApiException rejection) when (isRevocable && rejection.Status.Code == 403)
-        {
-            // The field needs version level 4. Below that, the framework still gets regular offers.
-            context.Events.Record("mesos",
-                Plan.EventOnCreate(stored.As<Framework>(), "Warning", "NoRevocableOffers", rejection.Message));
-            return stored;
-        }
+        var patch = new JsonObject { ["spec"] = new JsonObject { ["revocable"] = isRevocable } };
+        return await context.Client.MergePatchAsync(stored.Key, patch, cancellationToken, query: Write);
     }
 
     private async Task<ResourceObject> StoreAsync(

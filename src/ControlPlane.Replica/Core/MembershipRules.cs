@@ -70,7 +70,6 @@ internal static class MembershipRules
             member => peerInfos.TryGetValue(member.Id, out var peerInfo) ? peerInfo.Level : 0);
         if (floor <= present.VersionFloor) return next;
         floor = Math.Min(floor, options.AllowedLevel());
-        if (floor == VersionLevel.Encryption && !options.HasEncryptionKey()) floor--;
         return floor > present.VersionFloor ? next with { VersionFloor = floor } : next;
     }
 

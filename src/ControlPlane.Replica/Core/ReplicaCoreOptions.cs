@@ -79,11 +79,8 @@ internal sealed record ReplicaCoreOptions
     /// <summary>See <see cref="ReplicaOptions.KeptBytes"/>.</summary>
     public long KeptBytes { get; init; }
 
-    /// <summary>Returns whether the version floor should rise to <see cref="VersionLevel.Encryption"/>.</summary>
-    public Func<bool> HasEncryptionKey { get; init; } = () => false;
-
     /// <inheritdoc cref="IVersionedStore.AllowedLevel"/>
-    public Func<int> AllowedLevel { get; init; } = () => VersionLevel.AutomaticMax;
+    public Func<int> AllowedLevel { get; init; } = () => VersionLevel.Previous;
 
     /// <summary>Polled whenever a snapshot could start. Returns true to start one early.</summary>
     public Func<bool> TakeSnapshotRequest { get; init; } = () => false;
@@ -98,7 +95,6 @@ internal sealed record ReplicaCoreOptions
     public static ReplicaCoreOptions Of(ReplicaOptions options) => new()
     {
         ElectionTicks = options.ElectionTicks,
-        HasEncryptionKey = () => options.Encryption.Active is not null,
         RequestTicks = Math.Max(1, (int)(options.RequestTimeout / options.Tick)),
         SnapshotEntries = options.SnapshotEntries,
         SnapshotBytes = options.SnapshotBytes,

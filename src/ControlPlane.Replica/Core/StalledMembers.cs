@@ -39,12 +39,8 @@ internal sealed class StalledMembers(RaftNode node, ReplicaCoreOptions options, 
         var isDue = _stalled.Count == 0 ? !wasEmpty : nowTick - _reportedAtTick >= options.ElectionTicks / 2;
         if (!isDue) return;
         _reportedAtTick = nowTick;
-        foreach (var peer in others.Where(CanDecodeReport)) io.Send(new PeerMessage.Stalled(node.Self, peer, _stalled));
+        foreach (var peer in others) io.Send(new PeerMessage.Stalled(node.Self, peer, _stalled));
     }
-
-    // The report is not stored, so it need not wait for the version floor.
-    private bool CanDecodeReport(ReplicaId peer) =>
-        contacts.PeerInfos.GetValueOrDefault(peer)?.Level >= VersionLevel.StallReports;
 
     private void Count(ReplicaId peer, long nowTick)
     {

@@ -135,7 +135,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IVersione
     /// <summary>The minimum version level that a member's binary must support.</summary>
     public int VersionFloor => _allowList.Committed.VersionFloor;
 
-    public Func<int> AllowedLevel { get; set; } = () => VersionLevel.AutomaticMax;
+    public Func<int> AllowedLevel { get; set; } = () => VersionLevel.Previous;
 
     /// <inheritdoc cref="Reencryption.KeyId"/>
     public string? EncryptedWith => _reencryption.KeyId;

@@ -43,19 +43,15 @@ internal sealed record Hello(
     /// <exception cref="InvalidDataException">The data is not a valid handshake.</exception>
     public static Hello Decode(ReadOnlyMemory<byte> data) => Pack.Read(data, static (ref MessagePackReader reader) =>
     {
-        // Version 1 has five fields. Decode just enough to reject it by its version number.
-        var isOld = Pack.ExpectOneOf(ref reader, 5, 9) == 5;
+        Pack.Expect(ref reader, 9);
         var version = reader.ReadInt32();
         var cluster = Pack.ReadBytes(ref reader);
         if (cluster.Length != 16) throw new InvalidDataException($"a cluster id has 16 bytes, not {cluster.Length}");
         var from = new ReplicaId(reader.ReadUInt64());
         var to = new ReplicaId(reader.ReadUInt64());
         var kind = (ConnectionKind)reader.ReadInt32();
-        var caller = isOld
-            ? new PeerInfo("", 0, 0)
-            : new PeerInfo(Pack.ReadString(ref reader), reader.ReadUInt64(), reader.ReadInt32());
-        return new Hello(
-            version, new Guid(cluster.Span, bigEndian: true), from, to, kind, caller,
-            isOld ? "" : Pack.ReadString(ref reader));
+        var caller = new PeerInfo(Pack.ReadString(ref reader), reader.ReadUInt64(), reader.ReadInt32());
+        var address = Pack.ReadString(ref reader);
+        return new Hello(version, new Guid(cluster.Span, bigEndian: true), from, to, kind, caller, address);
     });
 }

@@ -61,6 +61,14 @@ internal sealed class PeerAllowList(MemberIdentity self, Configuration newest, P
                 $"{hello.Caller.Level}; start it with the newer binary");
         }
 
+        // Not BinaryTooOld, at which the peer would exit: one new server must not stop a whole cluster.
+        if (hello.Caller.Level < VersionLevel.Previous)
+        {
+            return new HelloResponse(ConnectionRejection.Other,
+                $"{hello.Caller.Name} has version level {hello.Caller.Level}, and this member runs only beside level " +
+                $"{VersionLevel.Previous} or later; stop all servers, and start them with the newer binary");
+        }
+
         return hello.Kind == ConnectionKind.Join ? AuthorizeJoin(hello, group) : AuthorizeMember(hello, group);
     }
 

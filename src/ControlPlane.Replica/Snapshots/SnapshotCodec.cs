@@ -56,11 +56,9 @@ internal static class SnapshotCodec
         // sizes.
         using var buffer = new PoolingArrayBufferWriter<byte>();
         var head = image.View.Head;
-        // Below this floor, a member may run or be rolled back to a binary that reads only versions 1 and 2.
-        var isVersion2 = image.Mark.Configuration.VersionFloor < VersionLevel.SnapshotVersion3 && !head.CountsOverhead;
-        WriteHead(buffer, image, head, isVersion2, image.View.StateHashWith(adjustment));
+        WriteHead(buffer, image, head, image.View.StateHashWith(adjustment));
         Flush(buffer, sink);
-        foreach (var leases in isVersion2 ? [] : head.Leases.Chunk(LeasesPerPart))
+        foreach (var leases in head.Leases.Chunk(LeasesPerPart))
         {
             Pack.Write(
                 buffer, leases,
@@ -192,18 +190,17 @@ internal static class SnapshotCodec
     }
 
     private static void WriteHead(
-        PoolingArrayBufferWriter<byte> buffer, ReplicaImage image, StoreHead head, bool isVersion2, ulong hash)
+        PoolingArrayBufferWriter<byte> buffer, ReplicaImage image, StoreHead head, ulong hash)
     {
         var writer = new MessagePackWriter(buffer);
-        writer.WriteArrayHeader(isVersion2 ? 10 : 11);
-        writer.Write(isVersion2 ? 2 : Version);
+        writer.WriteArrayHeader(11);
+        writer.Write(Version);
         writer.Write(head.Revision.Value);
         writer.Write(head.CompactionFloor.Value);
         writer.Write(head.LeaseRenewals);
-        if (isVersion2) Pack.WriteList(ref writer, [.. head.Leases], WriteLease);
-        else writer.Write(head.Leases.Count);
+        writer.Write(head.Leases.Count);
         writer.Write(head.QuotaBytes);
-        if (!isVersion2) writer.Write(head.CountsOverhead);
+        writer.Write(head.CountsOverhead);
         Pack.WriteList(ref writer, head.Alarms, CommandCodec.WriteAlarm);
         Pack.WriteList(ref writer, [.. image.Sessions.Sessions], (ref MessagePackWriter w, SessionRecord session) =>
         {
@@ -211,7 +208,7 @@ internal static class SnapshotCodec
             w.Write(session.Origin.Value);
             w.Write(session.Incarnation);
             w.Write(session.OldestOpen);
-            List<ulong> applied = isVersion2 ? [.. session.Applied] : RunsOf(session.Applied);
+            var applied = RunsOf(session.Applied);
             Pack.WriteList(ref w, applied, static (ref MessagePackWriter ww, ulong number) => ww.Write(number));
         });
         writer.Write(image.View.KeyCount);

@@ -8,8 +8,8 @@ namespace ControlPlane.Server.Configuration;
 /// <summary>The flags that must agree on all servers. A difference would show only after an election.</summary>
 internal static class SharedSettings
 {
-    // What servers up to 0.6 report without the flag, so that an upgrade shows no difference.
-    private const long ReleasedRegistryQuota = 10L << 30;
+    // Stands for the default, which depends on the disk and so may differ between servers.
+    private const long UnsetRegistryQuota = 10L << 30;
 
     // These identify a server, or matter only when a cluster is created.
     private static readonly Setting[] Individual =
@@ -35,7 +35,7 @@ internal static class SharedSettings
             (ServerFlags.NotReadyToleration, $"{settings.NodeLoss.NotReadyTolerationSeconds}"),
             (ServerFlags.UnreachableToleration, settings[ServerFlags.UnreachableToleration]),
             (ServerFlags.Quota, $"{settings.FindValue(ServerFlags.Quota)}"),
-            (ServerFlags.RegistryQuota, $"{settings.FindValue(ServerFlags.RegistryQuota) ?? ReleasedRegistryQuota}"),
+            (ServerFlags.RegistryQuota, $"{settings.FindValue(ServerFlags.RegistryQuota) ?? UnsetRegistryQuota}"),
             (ServerFlags.RegistryNamespaceQuota, $"{settings.FindValue(ServerFlags.RegistryNamespaceQuota)}"),
             (ServerFlags.UsageHalfLife, $"{settings.Get(ServerFlags.UsageHalfLife)}"),
         ];

@@ -39,7 +39,7 @@ internal sealed class DashboardHost : IAsyncDisposable
     {
         var app = WebListener.Build(listen, identity, log, DashboardEndpoints.AddDashboard);
         var stopping = new CancellationTokenSource();
-        var login = new SharedLogouts(identity.Dashboard, store, () => api.VersionFloor, TimeProvider.System);
+        var login = new SharedLogouts(identity.Dashboard, store, TimeProvider.System);
         app.UseWebSockets();
         app.UseAudit(api.Audit, "dashboard",
             session => login.IdentityOf(session) is { } user ? DashboardLogin.CallerOf(user) : null);

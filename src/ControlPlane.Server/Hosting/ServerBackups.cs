@@ -2,7 +2,6 @@ using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Platform;
-using ControlPlane.Replica;
 using ControlPlane.Server.Backups;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
@@ -32,10 +31,7 @@ internal sealed class ServerBackups
         };
         Directories = new(
             api.FindLocally, _owners, path => Inodes.AreShared(path, settings.DataDirectory), TimeProvider.System);
-        Histories = new(Configuration, _owners, Directories, api.Client, log)
-        {
-            VersionFloor = () => opened.Member?.VersionFloor ?? VersionLevel.Current,
-        };
+        Histories = new(Configuration, _owners, Directories, api.Client, log);
     }
 
     public BackupConfiguration Configuration { get; }

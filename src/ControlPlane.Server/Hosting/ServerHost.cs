@@ -23,6 +23,7 @@ using ControlPlane.PluginHosting;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Configuration;
+using ControlPlane.Server.Migrations;
 using ControlPlane.Server.Notifications;
 using ControlPlane.Server.Security;
 using ControlPlane.Server.Volumes;
@@ -68,10 +69,9 @@ internal sealed class ServerHost : IAsyncDisposable
         others.Add(_backups.UnlessHeld(
             context => new NotificationController(context, _access, surveys, () => api.Kinds)));
         others.AddRange(_backups.ControllersOf(identity, log));
-        int VersionFloor() => opened.Member?.VersionFloor ?? VersionLevel.Current;
         others.Add(context => new DatabaseController(context, new DatabaseHooks(api).ExecAsync,
-            () => new LeaderState(opened.Id, VersionFloor(), _backups.FailingArchives)));
-        others.Add(_backups.UnlessHeld(context => new RotationController(context, VersionFloor)));
+            () => new LeaderState(opened.Id, _backups.FailingArchives)));
+        others.Add(_backups.UnlessHeld(context => new RotationController(context)));
         var caches = new SharedCaches(api.Client, TimeProvider.System, log.For("controllers"));
         Task LeadAsync(long term, CancellationToken ended) => new ControllerRuntime(
             api.Client.InTerm(term),
@@ -104,6 +104,7 @@ internal sealed class ServerHost : IAsyncDisposable
         });
         new CertificateRenewal(identity, TimeProvider.System, log).Start(_tasks);
         new KeySync(settings.Name, identity, opened.Store).Start(_tasks);
+        ServerUpgrade.Start(api, opened.Store, identity, _tasks, log.For("upgrade"));
     }
 
     public PkiDirectory Identity { get; }
@@ -321,6 +322,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 History = settings.Get(ServerFlags.History),
                 ElectionTimeout = settings.ElectionTimeout,
                 Ranges = settings.Ranges,
+                InitialSettings = MigrationList.SettingsOfNewCluster(),
                 OnHeartbeat = heartbeats.OnHeartbeat,
                 AllowedOrigins = settings.Find(ServerFlags.AllowedOrigins) ?? [],
                 Yaml = new YamlCodec(),

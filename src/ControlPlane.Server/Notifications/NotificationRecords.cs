@@ -64,20 +64,17 @@ internal static class NotificationStatus
 
     public const string HeartbeatAccepted = "accepted";
 
-    /// <summary>The announced problems that have not ended and that release 0.4 finds too, one on each line.</summary>
+    /// <summary>The announced problems that have not ended, one on each line.</summary>
     public const string OpenKey = "open";
-
-    /// <summary>The other announced problems. A leader of 0.4 would report them as resolved if it saw them.</summary>
-    public const string OtherOpenKey = "otherOpen";
-
-    /// <summary>The target to which <see cref="OtherOpenKey"/> applies, since 0.4 updates only its own keys.</summary>
-    public const string OtherTargetKey = "otherTarget";
 
     /// <summary>The time of the last reminder, or since which problems are open. Empty if none is.</summary>
     public const string RemindedKey = "lastReminderTime";
 
     /// <summary>The silences, one on each line. Administrators write them, and they apply to any target.</summary>
     public const string SilencesKey = "silences";
+
+    // Releases 0.5 to 0.7 stored some open problems apart, with their own target. The next write removes both keys.
+    private const string OtherOpenKey = "otherOpen", OtherTargetKey = "otherTarget";
 
     public static ResourceKey Key { get; } = new(ConfigMap.Resource, "kube-system", "controlplane-notifications");
 
@@ -86,8 +83,8 @@ internal static class NotificationStatus
     {
         if (status is null) return [];
         var isCurrent = status.GetValueOrDefault(OtherTargetKey) == status.GetValueOrDefault(TargetKey);
-        var shared = Announcement.ParseLines(status.GetValueOrDefault(OpenKey), isKnownTo04: true);
-        var others = Announcement.ParseLines(status.GetValueOrDefault(OtherOpenKey), isKnownTo04: false);
+        var shared = Announcement.ParseLines(status.GetValueOrDefault(OpenKey));
+        var others = Announcement.ParseLines(status.GetValueOrDefault(OtherOpenKey));
         return [.. shared.Concat(isCurrent ? others : []).DistinctBy(one => one.Id)];
     }
 

@@ -19,7 +19,6 @@ internal sealed class Notifier
     public static readonly TimeSpan ReminderInterval = TimeSpan.FromDays(7);
     public static readonly TimeSpan HeartbeatInterval = TimeSpan.FromMinutes(1);
 
-    // Not the manager of release 0.4, whose next write would then delete the keys that it does not know.
     private const string FieldManager = "controlplane-notifier";
 
     // How long it takes at most until the end of a silence has an effect. A new one is read before every post.
@@ -191,16 +190,13 @@ internal sealed class Notifier
 
     private async Task RecordAsync(CancellationToken stop)
     {
-        var lines = Open.ToLookup(one => one.IsKnownTo04, one => one.ToLine());
         var data = new JsonObject
         {
             [NotificationStatus.TargetKey] = _target.Id,
             [NotificationStatus.PostedKey] = _postedAt,
             [NotificationStatus.ErrorKey] = _error,
             [NotificationStatus.HeartbeatKey] = _heartbeatResult,
-            [NotificationStatus.OpenKey] = string.Join('\n', lines[true]),
-            [NotificationStatus.OtherTargetKey] = _target.Id,
-            [NotificationStatus.OtherOpenKey] = string.Join('\n', lines[false]),
+            [NotificationStatus.OpenKey] = string.Join('\n', Open.Select(one => one.ToLine())),
             [NotificationStatus.RemindedKey] = _remindedAt is { } time ? Timestamps.Format(time) : "",
         };
         try

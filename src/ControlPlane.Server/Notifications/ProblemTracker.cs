@@ -51,9 +51,8 @@ internal sealed class ProblemTracker(IEnumerable<Announcement> open, TimeProvide
         foreach (var (id, problem) in _current)
         {
             if (IsNews(problem)) _sightings[id] = Sighted(_sightings.GetValueOrDefault(id), problem.Severity);
-            if (!_open.TryGetValue(id, out var known)) continue;
-            var updated = HasImproved(known, problem) ? Announcement.Of(problem)
-                : known with { IsKnownTo04 = Announcement.IsFoundBy04(problem) };
+            if (!_open.TryGetValue(id, out var known) || !HasImproved(known, problem)) continue;
+            var updated = Announcement.Of(problem);
             hasChanged |= updated != known;
             _open[id] = updated;
         }

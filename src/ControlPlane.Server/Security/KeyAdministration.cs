@@ -55,6 +55,22 @@ internal sealed class KeyAdministration(PkiDirectory identity, IReplicatedStore 
         }
     }
 
+    /// <summary>Takes the steps of <c>keys rotate encryption</c> that are left, unless there is a key.</summary>
+    /// <exception cref="ApiException">A server lacks the keys, or another rotation is not finished.</exception>
+    public async Task EnsureEncryptionAsync(CancellationToken cancellationToken)
+    {
+        await _reports.CatchUpAsync(cancellationToken);
+        if (identity.Keys.Active.EncryptionKeyId is not null) return;
+        if (identity.Keys.Next is null) Prepare(new KeysRequest(Version: identity.Keys.Version, Kinds: ["encryption"]));
+        var keys = identity.Keys;
+        if (keys.Next?.EncryptionKeyId is null || keys.Next.Epoch != keys.Active.Epoch)
+        {
+            throw ApiErrors.NotNow("a rotation was interrupted; repeat `controlplane keys rotate`");
+        }
+
+        Activate(new KeysRequest(Version: keys.Version));
+    }
+
     private async Task<AgentKeys> ServeAgentAsync(
         KeysRequest body, Caller caller, X509Certificate2? certificate, CancellationToken cancellationToken)
     {

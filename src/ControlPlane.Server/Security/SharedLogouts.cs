@@ -10,13 +10,10 @@ namespace ControlPlane.Server.Security;
 /// <summary>
 /// Records the dashboard's logouts in the store, so that they apply on every server and after a restart. Thread-safe.
 /// </summary>
-internal sealed class SharedLogouts(
-    DashboardLogin local, IReplicatedStore store, Func<int> versionFloor, TimeProvider time) : IDashboardLogin
+internal sealed class SharedLogouts(DashboardLogin local, IReplicatedStore store, TimeProvider time) : IDashboardLogin
 {
     /// <summary>The limit on one user's records, which no quota covers. Each is kept for about twelve hours.</summary>
     public const int PerUserMax = 200;
-
-    private const int LogoutsLevel = 8;
 
     // Another server's clock may be behind, and must not see the session revive.
     private static readonly TimeSpan ClockSkewMax = TimeSpan.FromHours(1);
@@ -32,7 +29,6 @@ internal sealed class SharedLogouts(
     {
         if (IdentityOf(session) is not { } identity) return;
         await local.LogOutAsync(session);
-        if (versionFloor() < LogoutsLevel) return;
         try
         {
             await RecordAsync(session, UserRecords.IdOf(DashboardLogin.CallerOf(identity).Name));

@@ -17,9 +17,6 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
     // Each reads thousands of names, and on a hung mount blocks a thread.
     private const int ConcurrentListingsMax = 4;
 
-    // From this level on, no leader is of a release whose planner leaves those steps to the client.
-    private const int CheckedRestoreLevel = 8;
-
     // Includes the wait for a slot.
     private static readonly TimeSpan NamespaceTimeout = TimeSpan.FromMinutes(2);
 
@@ -30,16 +27,10 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
     // A namespace holds at most one slot.
     private readonly ConcurrentDictionary<string, SemaphoreSlim> _locksByNamespace = new();
 
-    public required Func<int> VersionFloor { get; init; }
-
     /// <inheritdoc cref="ApiServer.Sessions.BackupHistoryReader"/>
     public async Task<BackupHistoryList> ListAsync(string? @namespace, string? claim, CancellationToken stop)
     {
-        if (claim == BackupHistoryList.ProbeClaim)
-        {
-            return new BackupHistoryList([]) { ChecksRestores = VersionFloor() >= CheckedRestoreLevel };
-        }
-
+        if (claim == BackupHistoryList.ProbeClaim) return new BackupHistoryList([]) { ChecksRestores = true };
         if (@namespace is null) return await ListInSlotAsync(_clusterSlots, null, claim, stop);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
         timeout.CancelAfter(NamespaceTimeout);

@@ -158,11 +158,6 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
             // It is about the team's own volume, so unlike the storage's errors it is not withheld.
             throw new VolumeCopyException(failure.Message);
         }
-        catch (ApiException rejection) when (rejection.IsNotFound)
-        {
-            // An earlier release looks for the pod.
-            throw new VolumeCopyException($"the agent of node {volume.LocalNode} cannot copy volumes; upgrade it");
-        }
     }
 
     private async Task ConnectAsync(string node, SessionRequest request, Func<WebSocket, Task> use)

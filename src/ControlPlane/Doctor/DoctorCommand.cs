@@ -7,6 +7,7 @@ using ControlPlane.Commands;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
+using ControlPlane.Server.Migrations;
 
 namespace ControlPlane.Doctor;
 
@@ -94,6 +95,8 @@ internal static class DoctorCommand
         .. await CredentialCheck.RunAsync(client, stop),
         .. await IngressCheck.RunAsync(client, TimeProvider.System, stop),
         .. await SchedulerCheck.RunAsync(client, stop),
+        .. await ObjectReads.RunAsync(token => UpgradeCheck.RunAsync(client, token),
+            error => [ObjectReads.NotChecked(error).ToFinding(DoctorCheck.Versions)], stop),
     ];
 
     private static Cluster? Connect(ClusterOptions options, ParseResult parsed, Terminal terminal)

@@ -22,9 +22,6 @@ namespace ControlPlane.Hosting;
 /// </summary>
 internal sealed class NodeCredentials
 {
-    // The server reads at most 64 KiB of a join request.
-    private const int PodUidsMax = 1000;
-
     // Renewal starts two thirds into a one-year lifetime, which leaves four months for retries.
     private static readonly TimeSpan RenewalRetryInterval = TimeSpan.FromHours(1);
 
@@ -267,13 +264,6 @@ internal sealed class NodeCredentials
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=agent", key, HashAlgorithmName.SHA256).CreateSigningRequestPem();
         var body = new JsonObject { ["node"] = scope.Pattern, ["certificateRequest"] = request };
-        // Lets an agent without a certificate prove that it owns an existing node.
-        if (path is not null && !File.Exists(path)
-            && new DirectoryInfo(Path.Combine(Path.GetDirectoryName(path)!, "pods")) is { Exists: true } pods)
-        {
-            body["podUids"] = new JsonArray([.. pods.EnumerateDirectories().Take(PodUidsMax).Select(pod => pod.Name)]);
-        }
-
         JsonNode? response;
         try
         {

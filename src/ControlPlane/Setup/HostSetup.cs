@@ -13,6 +13,7 @@ using ControlPlane.Commands.Membership;
 using ControlPlane.Doctor;
 using ControlPlane.Hosting;
 using ControlPlane.Platform;
+using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
 using ControlPlane.Server.Security;
 
@@ -285,13 +286,12 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         var server = HostService.OfServer(_host, _binary);
         if (server.IsOutdated)
         {
-            await new UpgradeSteps(local, terminal)
-                .PrepareRestartAsync(_host.Name, server.IsUpgrade, request.IgnoresChecks, stop);
+            await new UpgradeSteps(local, terminal).PrepareRestartAsync(_host, server.IsUpgrade, request, stop);
             _host = (_host with { Server = _host.Server!.AsUnknown() }).Save();
         }
 
         await server.StartAsync(terminal);
-        _host = (_host with { Server = server.Wanted }).Save();
+        _host = (_host with { Server = server.Wanted, ServerLevel = VersionLevel.Current }).Save();
         var hint = _host.Peers is null ? ""
             : $"The other servers must reach TCP port {SetupState.PeerPort} of {_host.Address}. ";
         await WaitAsync("the server", $"{hint}See `{server.LogCommand}`", async () =>
@@ -377,7 +377,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         terminal.Out.WriteLine($"Ready: {_host.Name} is a server and a node, at {_host.Address}");
         if (isUpgrade)
         {
-            terminal.Out.WriteLine("Once all hosts are upgraded, see what is new with: controlplane feature list");
+            terminal.Out.WriteLine("Once all hosts are upgraded, the version floor rises; see: controlplane status");
             return;
         }
 

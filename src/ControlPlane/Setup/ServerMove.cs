@@ -21,7 +21,7 @@ internal sealed class ServerMove(
     // Several times what peers need to notice that a server has stopped, and to elect a leader.
     private static readonly TimeSpan SilenceWait = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan AcceptanceWait = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan OlderQuorumWait = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan UpdateTimeout = TimeSpan.FromSeconds(20);
 
     private readonly KnownServerViews _servers = new(admin);
     private readonly MemberRecord? _ids = StoppedMember.ReadIds(SetupState.StoreDirectory);
@@ -48,7 +48,7 @@ internal sealed class ServerMove(
         {
             using var running = _servers.Connect([saved.ApiUrl]);
             await new UpgradeSteps(running, terminal)
-                .PrepareRestartAsync(host.Name, server.IsUpgrade, request.IgnoresChecks, stop);
+                .PrepareRestartAsync(host, server.IsUpgrade, request, stop);
         }
 
         await HostService.StopAsync("server");
@@ -105,13 +105,13 @@ internal sealed class ServerMove(
 
     private async Task AnnounceAsync(SetupState target, CancellationToken stop)
     {
-        // A server that has never started has nothing to announce, and a leader of an earlier release would not listen.
-        var isRecorded = _ids is null || _views.Exists(HasEarlierRelease);
+        // A server that has never started has nothing to announce.
+        var isRecorded = _ids is null;
         if (isRecorded)
         {
             var member = _ids?.Member.ToString() ?? FindUnstarted().Id;
             using var cluster = _servers.Connect(_views.Select(view => view.Url));
-            await new ServerMembership(target, cluster, terminal, OlderQuorumWait).UpdateAddressAsync(member, stop);
+            await new ServerMembership(target, cluster, terminal, UpdateTimeout).UpdateAddressAsync(member, stop);
         }
 
         if (_ids is null) return;
@@ -126,11 +126,6 @@ internal sealed class ServerMove(
             throw new UserException(unusable.Message);
         }
     }
-
-    private bool HasEarlierRelease(ServerView view) => view.Leader is { } leader
-        ? leader.VersionLevel < VersionLevel.Moves
-        : view.Listing.Members.Any(member => member.Name != host.Name && member.State == ListedMember.Reachable
-            && member.VersionLevel < VersionLevel.Moves);
 
     private ListedMember FindUnstarted() => _views.SelectMany(view => view.Listing.Members)
         .FirstOrDefault(member => member.Name == host.Name && member.State == ListedMember.NotStarted)

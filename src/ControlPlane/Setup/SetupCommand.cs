@@ -14,11 +14,7 @@ internal static class SetupCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var join = new Option<string?>("--join")
-        {
-            Description = "Join the cluster of this server, in the role that the token is for (default: create one).",
-            HelpName = "URL",
-        };
+        var join = JoinOption();
         var tokenFile = new Option<string?>(AgentFlags.TokenFile.Flag)
         {
             Description = "File with the token from `controlplane token create`, or - for standard input. "
@@ -49,6 +45,7 @@ internal static class SetupCommand
         {
             Description = "Make this copy of a host a new one, with another name and a token. Sets its data aside.",
         };
+        var acceptChanges = UpgradeApproval.CreateOption();
         var finishUpgrade = new Option<bool>(UpgradeUnit.Flag) { Hidden = true };
         var timeout = new DurationOption("--timeout", "How long to wait for each step.", "2m");
         var command = new CommandWithExamples("setup", "Make this host part of a cluster: check it, and install and "
@@ -57,7 +54,10 @@ internal static class SetupCommand
             """
             controlplane setup                                                   # the first host
             controlplane setup --join https://10.0.0.1:6443 --token-file token   # each further one
-            """) { join, tokenFile, name, address, replaceServer, newHost, ignoreChecks, timeout, finishUpgrade };
+            """)
+        {
+            join, tokenFile, name, address, replaceServer, newHost, ignoreChecks, acceptChanges, timeout, finishUpgrade,
+        };
         var network = new NetworkOptions(command);
         var readRestore = RestoreRequest.AddTo(command);
         command.SetAction(async (parsed, stop) =>
@@ -71,6 +71,7 @@ internal static class SetupCommand
                 Restore = readRestore(parsed),
                 ReplacesServer = parsed.GetValue(replaceServer),
                 IsNewHost = parsed.GetValue(newHost),
+                AcceptsChanges = parsed.GetValue(acceptChanges),
             };
             RequireRootAndSystemd();
             if (parsed.GetValue(finishUpgrade)) await new UpgradeFinisher(request, terminal).RunAsync(stop);
@@ -95,6 +96,12 @@ internal static class SetupCommand
 
         return string.Join(',', urls);
     }
+
+    private static Option<string?> JoinOption() => new("--join")
+    {
+        Description = "Join the cluster of this server, in the role that the token is for (default: create one).",
+        HelpName = "URL",
+    };
 
     private static string? CheckName(string? name) =>
         name is not null && ObjectNames.Dns1123SubdomainProblem(name) is { } problem

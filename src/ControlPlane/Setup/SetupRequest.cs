@@ -25,6 +25,9 @@ internal sealed record SetupRequest(
 
     public bool IsNewHost { get; init; }
 
+    /// <summary>Whether an upgrade may affect existing work.</summary>
+    public bool AcceptsChanges { get; init; }
+
     /// <summary>The URLs of <see cref="Join"/>.</summary>
     public IReadOnlyList<Uri> JoinUrls => Join is null ? [] : ClientConfig.ForToken(Join, "").Servers;
 

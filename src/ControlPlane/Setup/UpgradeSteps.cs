@@ -13,7 +13,6 @@ using ControlPlane.Client.Http;
 using ControlPlane.Commands.Backups;
 using ControlPlane.Commands.Installation;
 using ControlPlane.Commands.Membership;
-using ControlPlane.Health.Surveys;
 using ControlPlane.Platform;
 using ControlPlane.Replica;
 
@@ -25,9 +24,12 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
     private const string VersionMarker = "+controlplane-";
 
     /// <summary>Checks that the cluster can spare this host's server, saves a snapshot and moves the leader.</summary>
-    /// <exception cref="UserException">The restart would cost the quorum, or the binary is too old.</exception>
-    public async Task PrepareRestartAsync(string name, bool isUpgrade, bool ignoresChecks, CancellationToken stop)
+    /// <exception cref="UserException">
+    /// The restart would cost the quorum, the binary is too old, or the upgrade is not approved.
+    /// </exception>
+    public async Task PrepareRestartAsync(SetupState host, bool isUpgrade, SetupRequest request, CancellationToken stop)
     {
+        var name = host.Name;
         MemberListing listing;
         try
         {
@@ -36,6 +38,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
         catch (ServerUnreachableException)
         {
             // The server is down, and the restart may be what repairs it.
+            RequireAcceptanceOfUnknownEffects();
             return;
         }
 
@@ -45,12 +48,19 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
                 + $"the data of a cluster whose floor is {listing.VersionFloor}; use a newer one");
         }
 
-        if (listing.Members.FirstOrDefault(member => member.Role == "leader") is not { } leader) return;
+        if (listing.Members.FirstOrDefault(member => member.Role == "leader") is not { } leader)
+        {
+            RequireAcceptanceOfUnknownEffects();
+            return;
+        }
+
         var problem = QuorumProblemOf(listing.Members, name);
-        if (problem is not null && !ignoresChecks) throw new UserException(problem);
-        if (isUpgrade && !ignoresChecks) await RequireNoClosedIngressAsync(stop);
+        if (problem is not null && !request.IgnoresChecks) throw new UserException(problem);
         if (isUpgrade)
         {
+            var accepted = await UpgradeApproval.RequireAsync(listing, cluster.Client, request.AcceptsChanges, stop);
+            foreach (var line in accepted) terminal.Out.WriteLine(line);
+
             // A rollback must not replace the snapshot from before the upgrade.
             var path = SetupState.SnapshotPath;
             if (File.Exists(path)) AtomicFile.Publish(path, SetupState.PreviousSnapshotPath, Durability.PowerLoss);
@@ -61,6 +71,12 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
         if (leader.Name != name || !listing.Members.Any(member => member != leader && IsLiveVoter(member))) return;
         var next = await MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Post, "move-leader", new(), stop);
         terminal.Out.WriteLine($"Moved the leadership to {next.Name}");
+
+        void RequireAcceptanceOfUnknownEffects()
+        {
+            var isNewRelease = isUpgrade && host.ServerLevel < VersionLevel.Current;
+            if (isNewRelease && !request.AcceptsChanges) throw UpgradeApproval.NotChecked();
+        }
     }
 
     /// <summary>Returns a reachable server of an earlier release than this binary, or null.</summary>
@@ -145,15 +161,6 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
     {
         var text = gitVersion.Split(VersionMarker) is [_, var product] ? product.Split('-')[0] : "";
         return !Version.TryParse(text, out var release) || release < Version.Parse(own.Split('-')[0]);
-    }
-
-    /// <exception cref="UserException">The upgraded proxies would deny all requests of an Ingress.</exception>
-    internal async Task RequireNoClosedIngressAsync(CancellationToken stop)
-    {
-        var closed = (await IngressCheck.ReadAsync(cluster.Client, stop)).ClosedByUpgrade.ToList();
-        if (closed.Count == 0) return;
-        throw new UserException($"the upgrade would close Ingresses. For each, {AnnotationProblem.DenialRemedy}. "
-            + "To let them close, add --ignore-checks", [.. closed.Select(finding => finding.Problem)]);
     }
 
     internal static bool IsLiveVoter(ListedMember member) =>

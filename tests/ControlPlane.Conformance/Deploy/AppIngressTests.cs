@@ -93,12 +93,6 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         await Eventually.BecomesAsync(() => ca.SerialAsync(proxy, "www.shop.test"), now => now is not null);
         Assert.StartsWith("403", await VisitAsync("/.well-known/acme-challenge/other", login));
 
-        // A proxy of 0.4 has a Lease without the annotation.
-        const string Leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
-        await cluster.CreateAsync(Leases, "metadata: {name: controlplane-ingress-old}");
-        Assert.Contains("earlier release", await RunAsync("app password on -a shop", 1));
-        Assert.Contains("staging/shop is not protected", await RunAsync("doctor", 1, _pool.KubeConfig));
-        await cluster.DeleteAsync($"{Leases}/controlplane-ingress-old");
         foreach (var rule in (string[])["password", "allowlist", "maintenance"])
         {
             await RunAsync($"app {rule} off -a shop");

@@ -180,7 +180,7 @@ public sealed partial class DatabaseTests
         await NoDestroyOfAnAppDeletesASharedDatabaseAsync(old, postgres);
     }
 
-    // Her role lacks the kind, so the client runs the planner, as below version level 7.
+    // Her role lacks the kind, so the client runs the planner.
     private async Task AddRitaAsync()
     {
         Write("../role.yaml", """

@@ -59,24 +59,24 @@ public sealed partial class HostIdentityTests(ITestOutputHelper output)
     }
 
     [SlowFact(IsLongest = true)]
-    public async Task Hosts_of_release_0_6_are_upgraded_emptied_swapped_and_rolled_back()
+    public async Task Hosts_of_release_0_7_are_upgraded_emptied_swapped_and_rolled_back()
     {
-        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_c775efbc");
-        Assert.SkipWhen(released is null, "RELEASE_BINARY_c775efbc is not set; run .ci/long hosts");
+        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_a4004e55");
+        Assert.SkipWhen(released is null, "RELEASE_BINARY_a4004e55 is not set; run .ci/long hosts");
         await StartAsync(serverCount: 3, released);
         await UseBinaryAsync(Spare, released);
         await JoinAsync(Spare, "10.0.0.1");
         await RunAsync("controlplane volume move shop.volume-uploads --node host-4");
         await AssertWholeAsync();
 
-        // The node keeps its agent of 0.6, and the volume, throughout.
+        // The node keeps its agent of 0.7, and the volume, throughout.
         await AssertUpgradeFoundsNoClusterAsync();
         await SetUpWithAsync(BinaryProcess.BinaryPath, 1, 2, 3, 2);
         await AssertIdsLearnedAsync();
         await ReplaceServerAsync(1);
         await SwapAsync();
 
-        // Release 0.6 leaves the files and the annotation of the last move as they are.
+        // Release 0.7 leaves the files and the annotation of the last move as they are.
         await SetUpWithAsync(released, 1, 2, 3);
         await ReaddressAsync(3, "10.0.0.33");
         await RunOnAsync(3, "controlplane setup --node-ip 10.0.0.33");

@@ -58,8 +58,8 @@ public sealed class HostLifeTests(ITestOutputHelper output) : ShopHosts(output, 
     [SlowFact]
     public async Task An_upgrade_is_one_setup_on_each_host_and_waits_for_a_server_that_is_down()
     {
-        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_c775efbc");
-        Assert.SkipWhen(released is null, "RELEASE_BINARY_c775efbc is not set; run .ci/long hosts");
+        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_a4004e55");
+        Assert.SkipWhen(released is null, "RELEASE_BINARY_a4004e55 is not set; run .ci/long hosts");
         await Hosts.StartAsync(3);
         for (var host = 1; host <= 3; host++) await UseBinaryAsync(host, released);
         await Hosts.OkAsync(1, "controlplane setup");
@@ -74,9 +74,10 @@ public sealed class HostLifeTests(ITestOutputHelper output) : ShopHosts(output, 
         await Hosts.OkAsync(2, upgrade);
         await Hosts.OkAsync(3, $"systemctl stop {Server}");
         await UntilAsync(1, UpgradeLog, "the server host-3 is of an earlier release");
-        Assert.Equal(3, Regex.Count(await RunAsync("controlplane get nodes"), @"v0\.6\."));
+        Assert.Equal(3, Regex.Count(await RunAsync("controlplane get nodes"), @"v0\.7\."));
 
-        await Hosts.OkAsync(3, upgrade);
+        Assert.Contains("add --accept-changes", await Hosts.FailsAsync(3, upgrade));
+        await Hosts.OkAsync(3, $"{upgrade} --accept-changes");
         await UntilUpgradedAsync();
         Assert.DoesNotContain("upgrade", await RunAsync("controlplane get leases -n kube-system"));
     }

@@ -14,16 +14,14 @@ public sealed partial class UpgradePageTests
     [Trait("Part", "hosts")]
     public async Task No_row_or_scheduled_run_is_lost_in_an_upgrade_a_patch_round_and_a_replacement()
     {
-        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_c775efbc");
-        Assert.SkipWhen(released is null, "RELEASE_BINARY_c775efbc is not set; run .ci/long hosts");
+        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_a4004e55");
+        Assert.SkipWhen(released is null, "RELEASE_BINARY_a4004e55 is not set; run .ci/long hosts");
         AddOrdersImages();
         await StartAsync(serverCount: 3, released);
         await StartTrafficAsync();
         await StartScheduleAsync();
 
-        var steps = BlocksOf("Upgrade", 4);
-        await UpgradeAsync(steps);
-        await RunAsync(steps[3]);
+        await UpgradeAsync(BlocksOf("Upgrade", 2));
         await PatchAsync();
         await ReplaceAsync();
 

@@ -3,7 +3,7 @@ using ControlPlane.Harness;
 namespace ControlPlane.Conformance.Machines;
 
 /// <summary>
-/// Runs the upgrade page on three hosts of release 0.6. A fourth requests the app <c>shop</c> from each, writes to the
+/// Runs the upgrade page on three hosts of release 0.7. A fourth requests the app <c>shop</c> from each, writes to the
 /// replicated database of the app <c>orders</c>, and records which Jobs of a backlog have run.
 /// </summary>
 public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHosts(output, "docs/operations/upgrade.md")
@@ -15,10 +15,10 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
     [SlowFact(IsLongest = true)]
     [Trait("Suite", "Long")]
     [Trait("Part", "hosts")]
-    public async Task No_page_row_or_job_is_lost_in_an_upgrade_a_rollback_and_the_switch()
+    public async Task No_page_row_or_job_is_lost_in_a_rollback_after_the_first_agent_and_an_upgrade()
     {
-        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_c775efbc");
-        Assert.SkipWhen(released is null, "RELEASE_BINARY_c775efbc is not set; run .ci/long hosts");
+        var released = Environment.GetEnvironmentVariable("RELEASE_BINARY_a4004e55");
+        Assert.SkipWhen(released is null, "RELEASE_BINARY_a4004e55 is not set; run .ci/long hosts");
         AddOrdersImages();
         await StartAsync(serverCount: 3, released);
         await UntilProxiesRunAsync(released);
@@ -28,19 +28,14 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
         await AssertProgressAsync();
         var backups = await BackUpAsync();
 
-        // Everything that the page and the changelog allow before a rollback.
-        var steps = BlocksOf("Upgrade", 4);
-        await UpgradeAsync(steps);
+        var steps = BlocksOf("Upgrade", 2);
+        await UpgradeUntilFirstAgentAsync(steps);
         await AssertProgressAsync();
         await SubmitJobsAsync(5);
-        await RunAsync("controlplane app db restart -a orders postgres");
-        await AssertProgressAsync();
         await RollBackAsync(released);
 
         await UpgradeAsync(steps);
         await AssertProgressAsync();
-        await RunAsync(steps[3]);
-        await UntilAsync(1, $"{Admin}controlplane member list", "version floor 8");
         await RunAsync($"{Deploy} shop\n{DeployOrders}");
         await RunAsync(
             $"kubectl wait --for condition=Ready databaseservers shop-postgres orders-postgres {TestTimeout.Flag}");
@@ -68,12 +63,26 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
 
         await UntilUpgradedAsync();
         await UntilProxiesRunAsync(BinaryProcess.BinaryPath);
-        await RunAsync(steps[2]);
+        await UntilAsync(1, $"{Admin}controlplane member list", "version floor 9");
+    }
+
+    // Without their units, the first two hosts keep their agents, and only the last one upgrades its own.
+    private async Task UpgradeUntilFirstAgentAsync(string[] steps)
+    {
+        for (var host = 1; host <= 3; host++)
+        {
+            await Hosts.OkAsync(host, $"ln -sf '{BinaryProcess.BinaryPath}' controlplane-linux-x64\n{steps[1]}");
+            await UseBinaryAsync(host, BinaryProcess.BinaryPath);
+            if (host < 3) await Hosts.OkAsync(host, "systemctl stop controlplane-upgrade.service");
+        }
+
+        await UntilAsync(1, $"{Admin}controlplane status || true", "the agent on host-1, the agent on host-2");
+        Assert.Contains("version floor 8", await RunAsync("controlplane member list"));
     }
 
     private async Task RollBackAsync(string released)
     {
-        for (var host = 1; host <= 3; host++)
+        for (var host = 3; host >= 1; host--)
         {
             // `setup` keeps only a binary of one file.
             await Hosts.OkAsync(host, $"ln -s '{released}' /run/bin/controlplane-previous");

@@ -1,6 +1,8 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
+using ControlPlane.Server.Migrations;
 
 namespace ControlPlane.Conformance.Operations;
 
@@ -59,27 +61,25 @@ public sealed class OperatingTests
     }
 
     [SlowFact]
-    public async Task A_release_switch_enables_its_features_except_an_opt_out()
+    public async Task A_cluster_without_settings_finishes_its_upgrade_and_opens_no_port_by_itself()
     {
         using var scratch = new Scratch();
         await using var group = await Operator.LaunchAsync(scratch, 1);
         await group.StartAsync("s1");
-        // A cluster that was upgraded from 0.1 has no switches.
-        await group.OkAsync("s1", "feature", "disable", "kept-settings");
-        await group.OkAsync("s1", "delete", "configmap", "controlplane-features", "-n", "kube-system");
-        await group.OkAsync("s1", "feature", "disable", "reclaim");
 
-        var output = await group.OkAsync("s1", "feature", "enable", "0.3");
-        Assert.Contains("feature tenant-isolation enabled\n  check: ", output);
-        Assert.Contains("feature reclaim stays disabled", output);
+        // A cluster from 0.1 has none.
+        await group.OkAsync("s1", "delete", "configmap", "controlplane-features", "-n", "kube-system",
+            "--grace-period", "0", "--wait=false");
+        await Eventually.BecomesAsync(() => group.OkAsync("s1", "get", "configmaps", "-n", "kube-system", "-o", "yaml"),
+            maps => Regex.IsMatch(maps, $"migrations: .{MigrationList.All.Length}"));
 
-        await group.OkAsync("s1", "feature", "disable", "volume-quotas");
         var list = await group.OkAsync("s1", "feature", "list");
-        Assert.Matches("(?m)^tenant-isolation +enabled", list);
-        Assert.All(["reclaim", "volume-quotas", "ingress", "version-level-4"],
-            name => Assert.Matches($"(?m)^{name} +disabled", list));
+        Assert.Matches("(?m)^log-retention +enabled", list);
+        Assert.Matches("(?m)^ingress +disabled", list);
+        Assert.Contains("needs no command", await group.OkAsync("s1", "feature", "enable", "0.7"));
+        await group.OkAsync("s1", "feature", "enable", "ingress");
         var features = JsonNode.Parse(await group.OkAsync("s1", "feature", "list", "-o", "json")).Items("items");
-        Assert.Equal("disabled", features.Single(feature => feature.Text("name") == "reclaim").Text("state"));
+        Assert.Equal("enabled", features.Single(feature => feature.Text("name") == "ingress").Text("state"));
     }
 
     [SlowFact]

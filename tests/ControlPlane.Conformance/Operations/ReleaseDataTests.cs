@@ -4,6 +4,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.ServiceAccounts;
@@ -14,6 +16,7 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Platform;
+using ControlPlane.Server.Migrations;
 
 namespace ControlPlane.Conformance.Operations;
 
@@ -192,13 +195,25 @@ public sealed class ReleaseDataTests
     private static async Task<List<ResourceObject>> RequireUpgradedAsync(
         RecordedObjects recorded, ApiConnection connection)
     {
-        // No agent runs, so report their upgrade for them.
+        // No agent runs, so report their upgrade for them, and the end of their proxies.
         var client = new HttpResourceClient(connection);
         var upgraded = JsonNode.Parse($$"""{"status": {"nodeInfo": {"kubeletVersion": "v{{Product.Version}}"} } }""")!;
         foreach (var node in (await client.ListAsync(Node.Resource, ListQuery.All, Token)).Items)
         {
             await client.MergePatchAsync(node.Key, upgraded.AsObject(), Token, "status");
         }
+
+        var leases = await client.ListAsync<Lease>(new ListQuery(BuiltInIngress.Namespace), Token);
+        foreach (var lease in leases.Where(one => one.Metadata.Name.StartsWith(BuiltInIngress.Name)))
+        {
+            await client.DeleteIfExistsAsync(lease, Token);
+        }
+
+        await Eventually.BecomesAsync(
+            () => client.GetSettingsAsync(Token), settings => settings.MigrationCount == MigrationList.All.Length);
+        var keys = await connection.FetchAsync(
+            HttpMethod.Post, "/controlplane/v1/keys/status", "{}"u8.ToArray(), cancellationToken: Token);
+        Assert.NotEmpty(JsonNode.Parse(keys).Text("encryptionKey"));
 
         // The controllers run once a new namespace has its ServiceAccount.
         await client.CreateAsync(Namespace.Resource, null,

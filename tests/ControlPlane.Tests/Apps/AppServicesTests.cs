@@ -107,7 +107,6 @@ public sealed class AppServicesTests : IDisposable
     [InlineData("orders-postgres", "server: other-postgres", "has no databaseserver/other-postgres")]
     public async Task A_deploy_does_not_take_the_database_of_a_manifest(string name, string entry, string message)
     {
-        _api.VersionFloor = 7;
         _api.Create(DatabaseServer.Resource, TestPipeline.Parse(
             $"metadata: {{name: {name}, namespace: default}}, spec: {{engine: postgres, version: 17}}"));
         var error = await Assert.ThrowsAsync<UserException>(

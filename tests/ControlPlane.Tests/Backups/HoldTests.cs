@@ -27,7 +27,7 @@ public sealed class HoldTests
     private const string Hold = "metadata: {name: controlplane-schedule-hold, namespace: kube-system}, "
         + "data: {scope: cluster}";
 
-    private readonly TestApi _api = new() { VersionFloor = 7 };
+    private readonly TestApi _api = new();
 
     public HoldTests()
     {

@@ -57,7 +57,7 @@ public sealed class ObjectCommandTests(ServerFixture server) : IClassFixture<Ser
     [InlineData("get pods --namespace=te", "--namespace=team")]
     [InlineData("get pods --context ", "test")]
     [InlineData("app logs -a ", "shop")]
-    [InlineData("feature enable 0.5", "0.5")]
+    [InlineData("feature enable load", "load-balancer")]
     [InlineData("get -n team roles ", "")]
     [InlineData("get --context missing configm", "configmaps")]
     [InlineData("apply -f ", "")]

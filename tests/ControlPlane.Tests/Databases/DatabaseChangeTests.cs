@@ -273,18 +273,6 @@ public sealed class DatabaseChangeTests
         Assert.Equal(DatabasePhase.Ready, rig.Status.Phase);
     }
 
-    [Fact]
-    public async Task Below_level_8_changes_and_requests_store_no_new_field()
-    {
-        var rig = new DatabaseRig();
-        rig.Api.VersionFloor = 7;
-        await rig.ChangeAsync("");
-        await rig.ChangeAsync("memory: 1Gi, request: {action: Apply, token: again}");
-        await rig.RequestAsync("version: 18", "Upgrade");
-        Assert.Equal(18, rig.Status.Version);
-        Assert.Null(rig.Status.AppliedSpec);
-    }
-
     [Theory]
     [InlineData("replicas: 1", "deployments", true)]
     [InlineData(Three, "deployments", true)]

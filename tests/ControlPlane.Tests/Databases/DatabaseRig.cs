@@ -27,7 +27,7 @@ internal sealed class DatabaseRig
     /// <param name="apiTime">A running clock, without which the API never flushes Lease renewals.</param>
     public DatabaseRig(int seed = 1, TimeProvider? apiTime = null)
     {
-        Api = new(apiTime ?? Time) { VersionFloor = 8 };
+        Api = new(apiTime ?? Time);
         Postgres = new(Api, new Random(seed));
         _runner = new(Api, Postgres.ExecAsync, Time);
         Api.Create(StorageClass.Resource, TestPipeline.Parse(
@@ -116,7 +116,7 @@ internal sealed class DatabaseRig
             BeforeStep?.Invoke();
             var revision = Api.Revision;
             var sync = new DatabaseServerSync(
-                Api, _runner, new LeaderState(ClusterId, Api.VersionFloor, UnarchivedClaims), Events.Add);
+                Api, _runner, new LeaderState(ClusterId, UnarchivedClaims), Events.Add);
             try
             {
                 var delay = await sync.StepAsync("ns", Key.Name, default);
@@ -132,7 +132,7 @@ internal sealed class DatabaseRig
         }
     }
 
-    /// <summary>Runs an operation as below version level 7, and returns its failure or null.</summary>
+    /// <summary>Runs an operation as a client does, and returns its failure or null.</summary>
     /// <param name="bug">May replace the planner's step.</param>
     public async Task<string?> RunClientAsync(string fields, Func<DatabaseWorld, DatabaseStep?>? bug = null)
     {

@@ -79,11 +79,11 @@ public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : ICl
         }),
         [nameof(CertificateProblems)] = new(Team, "a.test: CAA", items => AddWarning(
             items, items.Add("Ingress", "ns/i", "spec: {}"), "CertificateFailed", "no certificate for a.test: CAA")),
-        [nameof(IngressProblems)] = new(Team, "an old proxy", items =>
+        [nameof(IngressProblems)] = new(Team, "all requests get 403", items =>
         {
             var ingress = items.Add("Ingress", "ns/i", "spec: {}",
-                "annotations: {nginx.ingress.kubernetes.io/whitelist-source-range: 10.0.0.0/8}");
-            AddWarning(items, ingress, IngressPolicy.NotEnforcedReason, "an old proxy");
+                "annotations: {nginx.ingress.kubernetes.io/server-snippet: x}");
+            AddWarning(items, ingress, IngressPolicy.DeniedReason, "all requests get 403");
         }),
         [nameof(WarningProblems)] = new(Team, "Service web is missing", items => AddWarning(
             items, items.Add("Ingress", "ns/i", "spec: {}"), "InvalidBackend", "Service web is missing")),

@@ -293,9 +293,7 @@ public sealed class ComposeTests : IDisposable
         Assert.Equal(5, pod.Items("spec", "containers").Single().Number("startupProbe", "periodSeconds"));
         var balancer = manifests.Single(one => one.Text("spec", "type") == "LoadBalancer");
         Assert.True(balancer.Flag("spec", "publishNotReadyAddresses"));
-        Assert.Equal(2, _warnings.Count);
-        Assert.Contains(_warnings, warning => warning.Contains("will be open"));
-        Assert.Contains(_warnings, warning => warning.Contains("ignore a name"));
+        Assert.Contains("will be open", Assert.Single(_warnings));
     }
 
     [Theory]

@@ -87,8 +87,6 @@ internal sealed class TestApi : FaultInjectingClient
     public IResourceClient Elect() =>
         _api.InTerm((_store.Leadership = _store.Leadership with { Term = _store.Leadership.Term + 1 }).Term);
 
-    public int VersionFloor { get => _store.VersionFloor; set => _store.VersionFloor = value; }
-
     /// <summary>The kinds that are served now, including custom ones.</summary>
     public ResourceRegistry Kinds => _pipeline.Context.Kinds.Latest;
 

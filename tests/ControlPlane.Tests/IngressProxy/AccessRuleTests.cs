@@ -153,14 +153,11 @@ public sealed class AccessRuleTests
     }
 
     [Theory]
-    [InlineData("server-snippet=x", true, "will respond with 403 after the upgrade", 1)]
-    [InlineData("server-snippet=x", false, "responds with 403", 0)]
-    [InlineData(Closed, true, "is not protected", 0)]
-    [InlineData(Closed, false, "has no address", 0)]
-    public void Doctor_names_the_Ingress(string rules, bool hasOutdatedProxy, string expected, int closedCount)
+    [InlineData("server-snippet=x", "responds with 403")]
+    [InlineData(Closed, "has no address")]
+    public void Doctor_names_the_Ingress(string rules, string expected)
     {
-        var check = new IngressCheck([IngressOf("a.test", "/", rules)], hasOutdatedProxy, []);
+        var check = new IngressCheck([IngressOf("a.test", "/", rules)], []);
         Assert.Contains(expected, check.Find(DateTimeOffset.UtcNow).First().Problem);
-        Assert.Equal(closedCount, check.ClosedByUpgrade.Count());
     }
 }

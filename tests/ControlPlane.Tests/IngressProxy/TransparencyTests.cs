@@ -286,25 +286,6 @@ public sealed class TransparencyTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_successor_that_cannot_copy_the_socket_is_ready_first_and_listens_once_the_port_is_free()
-    {
-        var (client, pod, _) = await _proxy.ForwardAsync($"{Get}\r\n");
-        var address = _proxy.Listener.Address;
-        var isReady = false;
-        var listening = LegacyProxy.ListenOnceFreeAsync(address, () => isReady = true, TimeProvider.System, Token);
-        Assert.True(isReady);
-        Assert.False(listening.IsCompleted);
-
-        // The old proxy's open request does not keep the port.
-        var drained = _proxy.Listener.DrainAsync();
-        using var socket = await listening;
-        Assert.Equal(address, socket?.LocalEndPoint);
-        await pod.SendAsync(Ok);
-        Assert.EndsWith("\r\n\r\nok", await client.ReadAsync());
-        await drained;
-    }
-
-    [Fact]
     public async Task A_successor_gets_the_port_while_open_requests_finish()
     {
         var (client, pod, _) = await _proxy.ForwardAsync($"{Get}\r\n");
@@ -316,7 +297,7 @@ public sealed class TransparencyTests : IAsyncDisposable
         Assert.Null(await request.RequestAsync("https://127.0.0.1:0", Token));
         await using var successor = new IngressListener(_ => Task.CompletedTask, null, TimeProvider.System)
         {
-            Inherit = (key, _, cancellationToken) => request.RequestAsync(key, cancellationToken),
+            Inherit = request.RequestAsync,
         };
         await successor.ListenAsync("127.0.0.1:0", Token);
         Assert.Equal(_proxy.Listener.Address, successor.Address);

@@ -207,15 +207,6 @@ public sealed class MesosMasterTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Below_version_level_4_a_framework_with_the_capability_still_gets_regular_offers()
-    {
-        _cluster.Api.VersionFloor = 3;
-        await SubscribeAsync(capabilities: "{'type':'REVOCABLE_RESOURCES'}");
-        await NextAsync(EventType.Offers);
-        Assert.Null(Assert.Single(_cluster.Api.All<Framework>()).Spec.Revocable);
-    }
-
-    [Fact]
     public async Task A_disconnected_framework_loses_its_offers_and_is_removed_after_its_failover_timeout()
     {
         await SubscribeAsync();

@@ -2,13 +2,10 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
@@ -218,32 +215,6 @@ public sealed class JoiningTests : IAsyncLifetime
         await JoinAsync("b", "other", token);
         await _host.Client.DeleteAsync(new(CsiKinds.Attachments, null, "disk"), new(), CancellationToken.None);
         await JoinAsync("a", "lost", token);
-    }
-
-    [Fact]
-    public async Task An_agent_without_a_certificate_keeps_its_node_only_with_its_pods_and_only_once()
-    {
-        var client = _host.Client;
-        var node = await client.CreateAsync(Node.Resource, null,
-            """{"metadata":{"name":"old"}}"""u8.ToArray(), WriteQuery.Default, CancellationToken.None);
-        var pod = await client.CreateAsync(Pod.Resource, "default",
-            """{"metadata":{"name":"p"},"spec":{"nodeName":"old","containers":[{"name":"c","image":"i"}]}}"""u8
-                .ToArray(), WriteQuery.Default, CancellationToken.None);
-        await PatchAsync(node, "status", """{"status":{"nodeInfo":{"kubeletVersion":"v0.1.0"}}}""");
-        await PatchAsync(pod, "status", """{"status":{"phase":"Running"}}""");
-        var token = _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token;
-        Directory.CreateDirectory(Path.Combine(_directory, "stranger", "pods", Guid.NewGuid().ToString()));
-        Directory.CreateDirectory(Path.Combine(_directory, "owner", "pods", pod.Uid));
-        Directory.CreateDirectory(Path.Combine(_directory, "late", "pods", pod.Uid));
-
-        await Assert.ThrowsAsync<UserException>(() => JoinAsync("stranger", "old", token));
-        var joined = await JoinAsync("owner", "old", token);
-        Assert.Contains("CN=system:node:old", joined.Config.ClientCertificate!().Subject);
-        await PatchAsync(node, null, """{"metadata":{"annotations":{"controlplane.dev/agent-id":"a"}}}""");
-        await Assert.ThrowsAsync<UserException>(() => JoinAsync("late", "old", token));
-
-        Task PatchAsync(ResourceObject item, string? subresource, string patch) => client.PatchAsync(item.Key,
-            subresource, PatchKind.Merge, Encoding.UTF8.GetBytes(patch), WriteQuery.Default, CancellationToken.None);
     }
 
     [Fact]

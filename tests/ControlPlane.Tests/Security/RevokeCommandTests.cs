@@ -2,15 +2,12 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.ApiServer.Pki;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Logging;
 using ControlPlane.Harness;
-using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
-using ControlPlane.Store.Commands;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.Commands;
 
@@ -58,15 +55,6 @@ public sealed class RevokeCommandTests : IDisposable
         // A request that takes over a second prints its progress.
         Assert.Equal("", revoked.Error.Replace("contacting the servers ...\n", ""));
         Assert.NotEqual(0, (await ListAsAnnAsync()).ExitCode);
-    }
-
-    [Fact]
-    public async Task Below_version_floor_8_the_quota_applies_because_older_servers_cannot_read_the_exemption()
-    {
-        var store = new LocalStore { VersionFloor = 7 };
-        await store.ProposeAsync(new SetQuota(1), default);
-        var records = new KeyRecords(store, KeyRecords.Revoked);
-        await Assert.ThrowsAsync<StoreUnavailableException>(() => records.PutAsync("serial/1", [], default));
     }
 
     private static async Task FillAsync(IResourceClient client)

@@ -127,7 +127,7 @@ public sealed class ServerJoiningTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_token_is_short_lived_needs_level_5_and_goes_only_to_its_cluster_over_TLS()
+    public async Task A_token_is_short_lived_and_goes_only_to_its_cluster_over_TLS()
     {
         Assert.Equal(400, await CodeAsync(Admin, ServerJoinEndpoint.TokensPath, """{"lifetimeSeconds":3601}"""));
         var token = JoinToken.Parse(await CreateTokenAsync());
@@ -137,10 +137,6 @@ public sealed class ServerJoiningTests : IAsyncLifetime
         var foreign = PkiDirectory.OpenOrCreate(Path.Combine(_directory, "foreign"), [], _time);
         var foreignToken = new ServerAuthority(foreign, _time).IssueToken(TimeSpan.FromHours(1)).Token;
         Assert.Contains("a different cluster", await ErrorOfFetchAsync("s2", foreignToken));
-
-        _store.VersionFloor = 4;
-        var early = await Assert.ThrowsAsync<ApiException>(CreateTokenAsync);
-        Assert.Contains("feature enable version-level-5", early.Message);
     }
 
     private static async Task<JsonNode?> PostAsync(ClientConfig config, string path, string body)

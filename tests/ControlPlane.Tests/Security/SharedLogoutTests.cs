@@ -28,16 +28,10 @@ public sealed class SharedLogoutTests
     }
 
     [Fact]
-    public async Task Nothing_is_stored_for_an_invalid_session_or_below_version_floor_8()
+    public async Task Nothing_is_stored_for_an_invalid_session()
     {
         var server = NewServer();
         await server.LogOutAsync("guess");
-        _store.VersionFloor = 7;
-        var session = LogIn("ann");
-
-        await server.LogOutAsync(session);
-
-        Assert.Null(server.IdentityOf(session));
         Assert.Equal(0, _store.Latest.KeyCount);
     }
 
@@ -55,8 +49,7 @@ public sealed class SharedLogoutTests
         Assert.Equal(1, _store.Latest.KeyCount);
     }
 
-    private SharedLogouts NewServer() =>
-        new(new DashboardLogin(_keys, _time), _store, () => _store.VersionFloor, _time);
+    private SharedLogouts NewServer() => new(new DashboardLogin(_keys, _time), _store, _time);
 
     private string LogIn(string user)
     {

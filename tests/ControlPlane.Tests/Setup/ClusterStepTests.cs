@@ -100,32 +100,6 @@ public sealed class ClusterStepTests : IAsyncLifetime
         Assert.Equal(patchCount, _writes.Count);
     }
 
-    [Fact]
-    public async Task An_upgrade_stops_for_an_Ingress_that_it_would_close()
-    {
-        const string Group = "/apis/networking.k8s.io/v1", Leases = "/apis/coordination.k8s.io/v1";
-        ServeOne($"{Group}/ingressclasses", "ours", "{}", """{"controller": "controlplane.dev/ingress"}""");
-        ServeOne($"{Group}/ingresses", "shop", """{"konghq.com/plugins": "key"}""", """{"ingressClassName": "ours"}""");
-        ServeOne("/api/v1/events", "other", "{}");
-        ServeProxy("{}");
-        using var cluster = new Cluster(Admin(), null, _terminal);
-        var steps = new UpgradeSteps(cluster, _terminal);
-        var stop = TestContext.Current.CancellationToken;
-        var error = await Assert.ThrowsAsync<UserException>(() => steps.RequireNoClosedIngressAsync(stop));
-        Assert.Contains("shop will respond with 403 after the upgrade: konghq.com/", Assert.Single(error.Details));
-
-        ServeProxy("""{"controlplane.dev/ingress-rules": "true"}""");
-        await steps.RequireNoClosedIngressAsync(stop);
-
-        void ServeProxy(string annotations) =>
-            ServeOne($"{Leases}/namespaces/kube-system/leases", "controlplane-ingress-a", annotations);
-
-        void ServeOne(string path, string name, string annotations, string spec = "{}") => Serve(path, $$"""
-            {"metadata": {"resourceVersion": "1"}, "items": [{"spec": {{spec}}, "metadata": {"name": "{{name}}",
-            "namespace": "kube-system", "uid": "u", "resourceVersion": "1", "annotations": {{annotations}} } }]}
-            """);
-    }
-
     private ClientConfig Admin() => new()
     {
         Servers = [_server.Address],

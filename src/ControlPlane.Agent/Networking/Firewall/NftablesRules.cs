@@ -7,7 +7,6 @@ using System.Text;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.Proxies;
-using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Api.Kinds.Nodes;
 using Microsoft.Extensions.Logging;

@@ -5,13 +5,15 @@ using ControlPlane.Api.Kinds.Nodes;
 namespace ControlPlane.Api.Kinds.ConfigMaps;
 
 /// <summary>
-/// The feature switches and network settings in the ConfigMap <see cref="ClusterFeature.Key"/>. No other type reads its
-/// data. Immutable.
+/// The features, network settings and upgrade state in the ConfigMap <see cref="ClusterFeature.Key"/>. No other type
+/// reads its data. Immutable.
 /// </summary>
 internal sealed class ClusterSettings
 {
     public const string FloatingAddressKey = "floating-address";
     public const string ExternalIpRangesKey = "external-ip-ranges";
+    public const string VersionLevelKey = "version-level";
+    public const string MigrationsKey = "migrations";
 
     // Caches keep one view for each revision of an object, so each revision is parsed once.
     private static readonly ConditionalWeakTable<ConfigMap, ClusterSettings> Parsed = [];
@@ -23,16 +25,14 @@ internal sealed class ClusterSettings
     {
         data ??= ImmutableDictionary<string, string>.Empty;
         foreach (var (key, value) in data) _switches[key] = value == "true";
-        foreach (var feature in ClusterFeature.All)
-        {
-            if (!feature.IsVersionLevel || !_switches.GetValueOrDefault(feature.Name)) continue;
-            HighestVersionLevel = Math.Max(HighestVersionLevel, feature.Release.VersionLevel);
-        }
-
+        VersionLevel = NumberOf(VersionLevelKey);
+        MigrationCount = NumberOf(MigrationsKey);
         var floating = data.GetValueOrDefault(FloatingAddressKey);
         FloatingAddress = floating is "" or "none" ? null : floating;
         PodEncryptionMode = data.GetValueOrDefault(PodEncryption.Setting);
         ExternalIpCidrs = data.GetValueOrDefault(ExternalIpRangesKey) ?? "";
+
+        int NumberOf(string key) => int.TryParse(data.GetValueOrDefault(key), out var number) ? Math.Max(0, number) : 0;
     }
 
     /// <summary>The settings of a cluster without the ConfigMap, in which everything is off.</summary>
@@ -40,8 +40,11 @@ internal sealed class ClusterSettings
 
     public bool Exists => this != Absent;
 
-    /// <summary>The highest version level whose switch is on, or 0.</summary>
-    public int HighestVersionLevel { get; }
+    /// <summary>The level that all servers, agents and proxies have reached, or 0 if none is recorded.</summary>
+    public int VersionLevel { get; }
+
+    /// <summary>How many of the migrations have finished.</summary>
+    public int MigrationCount { get; }
 
     /// <summary>Null if there is none. It is not validated, and may be any string.</summary>
     public string? FloatingAddress { get; }
@@ -59,11 +62,10 @@ internal sealed class ClusterSettings
     public static ClusterSettings Of(ConfigMap? stored) =>
         stored is null ? Absent : Parsed.GetValue(stored, static view => new(view.Data));
 
-    /// <summary>Returns whether a feature is on. The switch of a version level includes the lower levels.</summary>
-    public bool IsEnabled(ClusterFeature feature) => feature.IsVersionLevel
-        ? HighestVersionLevel >= feature.Release.VersionLevel
-        : _switches.GetValueOrDefault(feature.Name);
+    public bool IsEnabled(ClusterFeature feature) => IsEnabled(feature.Name);
 
-    /// <summary>Returns whether a switch was ever turned on or off. An upgrade sets none.</summary>
+    public bool IsEnabled(string name) => _switches.GetValueOrDefault(name);
+
+    /// <summary>Returns whether a feature was ever turned on or off.</summary>
     public bool IsSet(ClusterFeature feature) => _switches.ContainsKey(feature.Name);
 }

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Facts;
-
 namespace ControlPlane.Api.Kinds.DatabaseServers;
 
 /// <summary>An operation on a database.</summary>
@@ -27,7 +25,6 @@ internal sealed record DatabaseRequest
     public string? Image { get; init; }
 
     /// <summary>For Upgrade and UndoUpgrade: the major version. Defaults to spec.version, with spec.image.</summary>
-    [Field(Since = 8)]
     public int? Version { get; init; }
 }
 

@@ -9,7 +9,7 @@ using ControlPlane.Api.Views;
 namespace ControlPlane.Api.Kinds.DatabaseServers;
 
 /// <summary>A PostgreSQL or Redis with its volumes, password and backups. Its name ends in its engine.</summary>
-[OwnKind("databaseservers", Since = 7,
+[OwnKind("databaseservers",
     Columns = ["Status", "Version", "Primary", "Members", "Last Backup", "Age", "Message"])]
 internal sealed record DatabaseServer : IResource<DatabaseServer>
 {
@@ -94,7 +94,6 @@ internal sealed record DatabaseServerSpec
     public DatabaseRequest? Request { get; init; }
 
     /// <summary>The backup that gives the database its first data. It is not read once there has been any.</summary>
-    [Field(Since = 8)]
     public DatabaseSource? Source { get; init; }
 }
 

@@ -64,11 +64,9 @@ internal sealed record DatabaseServerStatus
     public DateTimeOffset? RepairTime { get; init; }
 
     /// <summary>The settings that last took effect. Repairs and requests use these.</summary>
-    [Field(Since = 8)]
     public DatabaseServerSpec? AppliedSpec { get; init; }
 
     /// <summary>The token of the last Apply request, which does not run again.</summary>
-    [Field(Since = 8)]
     public string? AppliedToken { get; init; }
 }
 
@@ -112,11 +110,9 @@ internal sealed record DatabaseOperation
     public string? Failure { get; init; }
 
     /// <summary>The checks that its change has passed or skipped, separated by spaces.</summary>
-    [Field(Since = 8)]
     public string? Checks { get; init; }
 
     /// <summary>Whether a check has shown that the same settings would fail again.</summary>
-    [Field(Since = 8)]
     public bool? IsRejected { get; init; }
 
     /// <summary>Whether another operation must wait for it. Otherwise that one replaces it.</summary>

@@ -63,7 +63,6 @@ public sealed record FrameworkSpec
     /// <summary>
     /// Whether to offer capacity that other pods request and leave idle, when regular capacity is short.
     /// </summary>
-    [Field(Since = 4)]
     public bool? Revocable { get; init; }
 }
 

@@ -74,7 +74,6 @@ public sealed record OfferSpec
     /// <summary>
     /// Whether the CPU and memory are lent by other pods. Its tasks can then be throttled or evicted at any time.
     /// </summary>
-    [Field(Since = 4)]
     public bool? Revocable { get; init; }
 }
 

@@ -23,6 +23,9 @@ public static class BuiltInIngress
     /// <summary>The label that is "true" on the nodes that run the proxy.</summary>
     public const string NodeLabel = "controlplane.dev/ingress";
 
+    /// <summary>On a proxy's Lease: the version of its binary.</summary>
+    internal const string VersionAnnotation = "controlplane.dev/proxy-version";
+
     /// <summary>
     /// On a Node, the <c>IP:PORT</c> to listen on. On a proxy's Lease, the <c>IP:PORT</c> for clients, followed by a
     /// space and the error if the port is not open.

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
@@ -23,20 +22,15 @@ internal sealed class IngressPolicy
     /// <summary>A list of <c>FROM=TO</c>, where <c>FROM</c> is a host of the Ingress.</summary>
     public const string RedirectsAnnotation = "controlplane.dev/redirect-hosts";
 
-    /// <summary>Admission rejects the write unless all proxies enforce rules, and otherwise removes this.</summary>
+    /// <summary>Admission rejects the write unless a built-in proxy serves it, and otherwise removes this.</summary>
     public const string RequireAnnotation = "controlplane.dev/require-rules";
 
-    /// <summary>On the Lease of each proxy that enforces rules.</summary>
+    /// <summary>On each proxy's Lease. Without it, a server of 0.7 would report that rules are ignored.</summary>
     public const string SupportAnnotation = "controlplane.dev/ingress-rules";
 
     /// <summary>Reasons of events.</summary>
-    public const string DeniedReason = "AccessDenied", NotEnforcedReason = "RulesNotEnforced",
-        EnforcedReason = "RulesEnforced", NoClassReason = "NoIngressClass";
-
-    public const string OutdatedProxy = "a proxy of an earlier release ignores access rules, and serves everyone";
-
-    public const string OutdatedProxyRemedy = "upgrade the ingress nodes, and run: "
-        + $"kubectl -n {BuiltInIngress.Namespace} rollout restart daemonset/{BuiltInIngress.Name}";
+    public const string DeniedReason = "AccessDenied", EnforcedReason = "RulesEnforced",
+        NoClassReason = "NoIngressClass";
 
     private static readonly ConditionalWeakTable<IngressView, IngressPolicy> Cache = [], LoginHostCache = [];
 
@@ -89,11 +83,6 @@ internal sealed class IngressPolicy
     /// <summary>Returns the Secrets that the proxy reads for an Ingress: those of TLS, and the passwords.</summary>
     public static IEnumerable<string> SecretsOf(IngressView ingress) =>
         Of(ingress).BasicAuth is { } auth ? ingress.SecretNames.Append(auth.Secret) : ingress.SecretNames;
-
-    /// <summary>Returns whether a Lease is that of a proxy which ignores rules. It is deleted with its pod.</summary>
-    public static bool IsOutdatedProxy(Lease lease) =>
-        BuiltInIngress.IsProxyObject(lease.Metadata.Namespace, lease.Metadata.Name)
-        && lease.Metadata.Annotations?.ContainsKey(SupportAnnotation) != true;
 
     /// <summary>Reads a CIDR, or one address. Returns null if it is neither.</summary>
     public static NetworkRange? RangeOf(string text)

@@ -9,7 +9,7 @@ namespace ControlPlane.Api.Kinds.QueueUsages;
 
 /// <summary>What the pods of the queue of the same name have requested, by day. The scheduler writes it.</summary>
 /// <remarks>Not in the Queue's status, which is rewritten every second, and which <c>default</c> lacks.</remarks>
-[OwnKind("queueusages", IsNamespaced = false, Since = 6, Columns = ["Days:integer", "Updated"])]
+[OwnKind("queueusages", IsNamespaced = false, Columns = ["Days:integer", "Updated"])]
 internal sealed record QueueUsage : IResource<QueueUsage>
 {
     public const int DaysMax = 400;
@@ -36,7 +36,6 @@ internal sealed record QueueUsage : IResource<QueueUsage>
     public ImmutableArray<QueueUsageDay> Days { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>The quarter hours of the last two days in which the queue itself ran pods, oldest first.</summary>
-    [Field(Since = 7)]
     public IReadOnlyList<QueueUsageInterval>? Intervals { get; init; }
 }
 
@@ -75,11 +74,9 @@ internal sealed record QueueUsageDay
     public long GpuMilliSeconds { get; init; }
 
     /// <summary>The parts of the 50 largest users of the queue itself. Only the last 62 days have them.</summary>
-    [Field(Since = 7)]
     public IReadOnlyList<QueueUserUsage>? Users { get; init; }
 
-    /// <summary>The part of the queue itself. Absent for a day that began below version level 8.</summary>
-    [Field(Since = 8)]
+    /// <summary>The part of the queue itself. Absent for a day that began before it was recorded.</summary>
     public QueueOwnUsage? Own { get; init; }
 }
 

@@ -65,15 +65,12 @@ public sealed record QueueSpec
     /// <summary>
     /// Whether the queue and its descendants may use capacity that other pods request and leave idle. Defaults to true.
     /// </summary>
-    [Field(Since = 4)]
     public bool? Revocable { get; init; }
 
     /// <summary>The time limits of the pods that run to completion, here and in descendant queues.</summary>
-    [Field(Since = 7)]
     public QueueRunTime? RunTime { get; init; }
 
     /// <summary>The order at equal priority: turns between users, which is the default, or age.</summary>
-    [Field(Since = 7)]
     public string? Order { get; init; }
 }
 
@@ -109,32 +106,26 @@ internal sealed record QueueStatus
     public IReadOnlyDictionary<string, string>? HeldBack { get; init; }
 
     /// <summary>The decayed usage by which sibling queues take turns.</summary>
-    [Field(Since = 6)]
     public QueuePastUsage? PastUsage { get; init; }
 
     /// <summary>The capacity of the whole cluster. Only the queue named default has it.</summary>
-    [Field(Since = 7)]
     public QueuePool? Pool { get; init; }
 
     /// <summary>The cluster's reservation, if a pod or gang of this queue holds it.</summary>
-    [Field(Since = 7)]
     public QueueReservation? Reservation { get; init; }
 
     /// <summary>The number of its pods that the scheduler has preempted, without those of descendant queues.</summary>
-    [Field(Since = 7)]
     public long? PreemptedPods { get; init; }
 
     /// <summary>The amount of each resource to which it is entitled. The entitlement is their dominant share.</summary>
-    [Field(Since = 7)]
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Entitled { get; init; }
 
     /// <summary>For a queue with a parent: Ready is false while its pods wait for a missing ancestor.</summary>
-    [Field(Since = 8, Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
+    [Field(Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>The work that starts next, in order: UIDs of controllers, or of pods that have none.</summary>
-    [Field(Since = 8)]
     public IReadOnlyList<string>? Line { get; init; }
 }
 

@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 namespace ControlPlane.Api.Kinds.VolumeCopies;
 
 /// <summary>An encrypted copy of a local claim. Only the retention deletes its file.</summary>
-[OwnKind("volumebackups", Since = 4, Columns = ["Claim", "Status", "Copied", "Age", "Message"])]
+[OwnKind("volumebackups", Columns = ["Claim", "Status", "Copied", "Age", "Message"])]
 internal sealed record VolumeBackup : IResource<VolumeBackup>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "volumebackups");

@@ -42,7 +42,7 @@ internal sealed record VolumeCopyStatus
     public ImmutableArray<string> AccessModes { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>Ready is true once it has succeeded, and Stalled once it has failed.</summary>
-    [Field(Since = 8, Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
+    [Field(Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 

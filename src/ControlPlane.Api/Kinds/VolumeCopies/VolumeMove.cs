@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 namespace ControlPlane.Api.Kinds.VolumeCopies;
 
 /// <summary>A request to stop the pods of a local claim, and move its data to another node.</summary>
-[OwnKind("volumemoves", Since = 4, Columns = ["Claim", "Status", "Copied", "Age", "Message"])]
+[OwnKind("volumemoves", Columns = ["Claim", "Status", "Copied", "Age", "Message"])]
 internal sealed record VolumeMove : IResource<VolumeMove>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "volumemoves");

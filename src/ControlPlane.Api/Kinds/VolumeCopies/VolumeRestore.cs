@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 namespace ControlPlane.Api.Kinds.VolumeCopies;
 
 /// <summary>A request to fill a claim from a backup.</summary>
-[OwnKind("volumerestores", Since = 4, Columns = ["Claim", "Status", "Copied", "Age", "Message"])]
+[OwnKind("volumerestores", Columns = ["Claim", "Status", "Copied", "Age", "Message"])]
 internal sealed record VolumeRestore : IResource<VolumeRestore>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "volumerestores");

@@ -103,7 +103,6 @@ public sealed record WorkflowSpec
     public ImmutableArray<WorkflowStep> Steps { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>The names and default values of the parameters, at most 16 KiB in total.</summary>
-    [Field(Since = 4)]
     public ImmutableDictionary<string, string>? Parameters { get; init; }
 }
 
@@ -126,15 +125,12 @@ public sealed record WorkflowStep
     public JsonElement? Job { get; init; }
 
     /// <summary>The parameters and outputs that its containers receive as environment variables.</summary>
-    [Field(Since = 4)]
     public ImmutableArray<WorkflowInput> Inputs { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>The names of the values that its first container writes to the file $WORKFLOW_OUTPUTS.</summary>
-    [Field(Since = 4)]
     public ImmutableArray<string> Outputs { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>Runs one Job for each item of a list.</summary>
-    [Field(Since = 4)]
     public WorkflowFanOut? ForEach { get; init; }
 }
 

@@ -52,11 +52,9 @@ public sealed record WorkflowRunSpec
     public ImmutableArray<WorkflowStep> Steps { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>The values of the parameters. Immutable.</summary>
-    [Field(Since = 4)]
     public ImmutableDictionary<string, string>? Parameters { get; init; }
 
     /// <summary>Setting it to the current attempt stops that attempt, and keeps its logs.</summary>
-    [Field(Since = 4)]
     public int? StoppedAttempt { get; init; }
 }
 
@@ -79,11 +77,10 @@ public sealed record WorkflowRunStatus
     public ImmutableArray<WorkflowStepStatus> Steps { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>The state of each item of the steps that fan out.</summary>
-    [Field(Since = 4)]
     public ImmutableArray<WorkflowStepStatus> Items { get; init => field = value.IsDefault ? [] : value; } = [];
 
     /// <summary>Ready is true once the attempt has succeeded, and Stalled once it has failed.</summary>
-    [Field(Since = 8, Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
+    [Field(Schema = "io.k8s.apimachinery.pkg.apis.meta.v1.Condition")]
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
@@ -112,11 +109,9 @@ public sealed record WorkflowStepStatus
     public DateTimeOffset? CompletionTime { get; init; }
 
     /// <summary>The position of an item in its list, from 0.</summary>
-    [Field(Since = 4)]
     public int? Index { get; init; }
 
     /// <summary>The values that it wrote, once it has succeeded.</summary>
-    [Field(Since = 4)]
     public ImmutableDictionary<string, string>? Outputs { get; init; }
 
     /// <summary>STEP, or STEP[INDEX] for an item.</summary>

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Commands.Membership;
@@ -26,15 +25,7 @@ internal sealed class KeysApi(Cluster cluster, Terminal terminal, CancellationTo
     public async Task<JsonObject> SendAsync(string action, KeysRequest request)
     {
         var body = AdministrationBodies.ToDocument(request);
-        try
-        {
-            return await MemberApi.SendAsync(
-                cluster, terminal, HttpMethod.Post, $"keys/{action}", body, cancellationToken);
-        }
-        catch (ApiException missing) when (missing.Status.Code is 404 or 501)
-        {
-            throw new UserException("the server is too old for `controlplane keys`; upgrade all servers first");
-        }
+        return await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, $"keys/{action}", body, cancellationToken);
     }
 
     public async Task RotateAsync(string[] kinds, bool force, TimeSpan timeout)

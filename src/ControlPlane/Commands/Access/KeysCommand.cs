@@ -44,7 +44,7 @@ internal static class KeysCommand
         var command = new CommandWithExamples("rotate",
             "Generate new keys and switch all servers to them. Old credentials work until `keys retire`.", """
             controlplane keys rotate ca
-            controlplane keys rotate encryption      # also turns encryption on in an upgraded cluster
+            controlplane keys rotate encryption
             """) { kinds, force, timeout };
         return WithAction(command, terminal, (parsed, keys) => keys.RotateAsync(
             parsed.GetValue(kinds)!, parsed.GetValue(force), timeout.Get(parsed)));

@@ -18,9 +18,6 @@ namespace ControlPlane.Commands.Backups;
 /// <summary>The commands that write <see cref="BackupSetup"/>.</summary>
 internal static class BackupSetupCommands
 {
-    // The level of the first release whose servers read the Secret.
-    private const int VersionFloorMin = 5;
-
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
 
     public static Command Setup(Terminal terminal)
@@ -144,11 +141,9 @@ internal static class BackupSetupCommands
         var body = await cluster.Connection.FetchAsync(
             HttpMethod.Get, $"{MemberApi.Root}members", cancellationToken: stop);
         var floor = AdministrationBodies.ReadResponse<MemberListing>(JsonNode.Parse(body)).VersionFloor;
-        if (floor >= VersionFloorMin) return;
-        throw new UserException(floor is null
-            ? "this cluster runs on an external etcd; use `etcdctl snapshot save`, and --volume-backup-to for volumes"
-            : $"the version floor is {floor}, so a server may ignore the setup; upgrade all servers, and run "
-                + $"`controlplane feature enable version-level-{VersionFloorMin}`");
+        if (floor is not null) return;
+        throw new UserException(
+            "this cluster runs on an external etcd; use `etcdctl snapshot save`, and --volume-backup-to for volumes");
     }
 
     // Overriding these flags with defaults would delete backups, or leave them without their key. A server reports

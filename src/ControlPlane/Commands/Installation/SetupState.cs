@@ -69,6 +69,9 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
     /// <summary>What the server was last started with. Null before its first start.</summary>
     public StartedUnit? Server { get; init; }
 
+    /// <summary>The version level of the server's last start, or 0 if that is unknown.</summary>
+    public int ServerLevel { get; init; }
+
     /// <summary>What the agent was last started with. Null before its first start.</summary>
     public StartedUnit? Agent { get; init; }
 
@@ -118,6 +121,7 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
                 HasIngressLabel = json.Flag("hasIngressLabel") == true,
                 IngressOutdatedSince = json?["ingressOutdatedSince"]?.GetValue<DateTimeOffset>(),
                 Server = StartedUnit.Parse(json.Object("server")),
+                ServerLevel = (int)(json.Number("serverLevel") ?? 0),
                 Agent = StartedUnit.Parse(json.Object("agent")),
             };
         }
@@ -166,6 +170,7 @@ internal sealed record SetupState(string Name, string Address, bool IsServer, st
             ["hasIngressLabel"] = HasIngressLabel,
             ["ingressOutdatedSince"] = IngressOutdatedSince,
             ["server"] = Server?.ToJson(),
+            ["serverLevel"] = ServerLevel,
             ["agent"] = Agent?.ToJson(),
         };
         Directory.CreateDirectory(Root);

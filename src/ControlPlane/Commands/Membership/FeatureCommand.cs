@@ -2,72 +2,27 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Patches;
-using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Platform;
+using ControlPlane.Server.Migrations;
 
 namespace ControlPlane.Commands.Membership;
 
-/// <summary><c>controlplane feature</c>: shows and sets the cluster's feature switches.</summary>
+/// <summary><c>controlplane feature</c>: shows and sets the cluster's features.</summary>
 internal static class FeatureCommand
 {
     private static string FeatureNames => string.Join(", ", ClusterFeature.All.Select(feature => feature.Name));
 
-    private static string ReleaseNames => string.Join(", ", ReleaseSwitch.All.Select(one => one.Release.Name));
-
     public static Command Create(Terminal terminal) =>
-        new("feature", "Turn features on and off. They are on in new clusters, and off in upgraded ones until enabled.")
+        new("feature", "Turn the features that open ports or keep information about people on and off.")
         {
             List(terminal),
             Enable(terminal),
             Disable(terminal),
         };
-
-    /// <summary>Prints the state of each feature, and for a pending one the reason.</summary>
-    /// <param name="servers">Null if the caller may not list them.</param>
-    internal static void Print(ClusterSettings switches, MemberListing? servers, Terminal terminal, bool isJson = false)
-    {
-        List<(ClusterFeature Feature, string State)> rows = [];
-        List<string> problems = [];
-        foreach (var feature in ClusterFeature.All)
-        {
-            var state = switches.IsEnabled(feature) ? "enabled" : "disabled";
-            if (state == "enabled" && servers is not null
-                && FeatureSupport.FindProblem(servers, feature.Release) is { } problem)
-            {
-                // A server that reports no level may well know the feature.
-                var isPending = servers.Members.Any(member => member.VersionLevel < feature.Release.VersionLevel);
-                if (isPending) state = "pending";
-                problems.Add($"features of {feature.Release.Name} {(isPending ? "are" : "may be")} pending: {problem}");
-            }
-
-            rows.Add((feature, state));
-        }
-
-        if (isJson)
-        {
-            terminal.Out.WriteJson(JsonOutput.ListOf(rows.Select(row => new JsonObject
-            {
-                ["name"] = row.Feature.Name,
-                ["state"] = row.State,
-                ["release"] = row.Feature.Release.Name,
-                ["description"] = row.Feature.Description,
-            })));
-        }
-        else
-        {
-            var cells = rows.Select(
-                row => (string[])[row.Feature.Name, row.State, row.Feature.Release.Name, row.Feature.Description]);
-            new TablePrinter(terminal.Out).Print([["NAME", "STATE", "RELEASE", "DESCRIPTION"], .. cells]);
-        }
-
-        if (servers is null) problems.Add("you may not list the servers, so some may not know an enabled feature");
-        foreach (var problem in problems.Distinct()) terminal.Error.WriteLine($"warning: {problem}");
-    }
 
     private static Command List(Terminal terminal)
     {
@@ -77,39 +32,36 @@ internal static class FeatureCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var switches = await cluster.Client.GetSettingsAsync(cancellationToken);
-            MemberListing? servers;
-            try
+            var settings = await cluster.Client.GetSettingsAsync(cancellationToken);
+            if (json.IsWanted(parsed))
             {
-                servers = await ListServersAsync(cluster, terminal, cancellationToken);
+                terminal.Out.WriteJson(JsonOutput.ListOf(ClusterFeature.All.Select(feature => new JsonObject
+                {
+                    ["name"] = feature.Name,
+                    ["state"] = StateOf(feature),
+                    ["description"] = feature.Description,
+                })));
             }
-            catch (ApiException forbidden) when (forbidden.Status.Code == 403)
+            else
             {
-                servers = null;
+                var rows = ClusterFeature.All.Select(one => (string[])[one.Name, StateOf(one), one.Description]);
+                new TablePrinter(terminal.Out).Print([["NAME", "STATE", "DESCRIPTION"], .. rows]);
             }
 
-            Print(switches, servers, terminal, json.IsWanted(parsed));
             return ExitCode.Success;
+
+            string StateOf(ClusterFeature feature) => settings.IsEnabled(feature) ? "enabled" : "disabled";
         });
         return command;
     }
 
     private static Command Enable(Terminal terminal)
     {
-        var argument = new Argument<string>("NAME")
-        {
-            Description = $"A release ({ReleaseNames}), or one of {FeatureNames}.",
-            HelpName = "NAME",
-        };
-        argument.CompletionSources.Add(_ => ClusterFeature.All.Select(feature => feature.Name));
-        argument.CompletionSources.Add(_ => ReleaseSwitch.All.Select(one => one.Release.Name));
+        var argument = NameArgument();
         var dryRun = new Option<bool>("--dry-run") { Description = "Print what to check, and change nothing" };
-        var command = new CommandWithExamples("enable",
-            "Turn a feature, or the features of a release, on for the whole cluster. A release leaves out its version "
-            + "level and the features that you have disabled.", """
-            controlplane feature enable 0.7 --dry-run
-            controlplane feature enable 0.7
-            controlplane feature enable ingress
+        var command = new CommandWithExamples("enable", "Turn a feature on for the whole cluster.", """
+            controlplane feature enable load-balancer --dry-run
+            controlplane feature enable load-balancer
             """)
         {
             argument, dryRun,
@@ -118,101 +70,71 @@ internal static class FeatureCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             var name = parsed.GetValue(argument)!;
+            if (RetiredSwitches.Includes(name))
+            {
+                terminal.Out.WriteLine($"{name} needs no command; `controlplane feature list` shows the choices");
+                return ExitCode.Success;
+            }
+
+            var feature = Find(name);
             var isDryRun = parsed.GetValue(dryRun);
-            var feature = FindFeature(name);
-            var releaseSwitch = ReleaseSwitch.All.FirstOrDefault(one => one.Release.Name == name);
-            var release = feature?.Release ?? releaseSwitch?.Release ?? throw new InputException(
-                $"unknown feature \"{name}\"; use a release ({ReleaseNames}), or one of {FeatureNames}");
-
             using var cluster = options.Connect(parsed, terminal);
-            await RequireSupportAsync(name, release, cluster, terminal, cancellationToken);
-            if (releaseSwitch is not null)
-            {
-                await releaseSwitch.EnableAsync(cluster.Client, isDryRun, terminal.Out, cancellationToken);
-            }
-            else
-            {
-                if (!isDryRun) await SetAsync(cluster.Client, name, "true", cancellationToken);
-                ReleaseSwitch.PrintEnabled(feature!, isDryRun, terminal.Out);
-            }
-
+            if (!isDryRun) await SetAsync(cluster.Client, feature, "true", cancellationToken);
+            terminal.Out.WriteLine($"feature {name} {(isDryRun ? "would be enabled" : "enabled")}");
+            terminal.Out.WriteLine($"  check: {feature.Check}");
             return ExitCode.Success;
         });
         return command;
     }
 
-    // Needs no check of the servers: an opt-out is most useful before the upgrade.
     private static Command Disable(Terminal terminal)
     {
-        var argument = new Argument<string>("NAME") { Description = $"One of {FeatureNames}.", HelpName = "NAME" };
-        argument.CompletionSources.Add(_ => ClusterFeature.All.Select(feature => feature.Name));
-        var command = new CommandWithExamples("disable",
-            "Turn a feature off for the whole cluster. Enabling its release then leaves it off.",
-            "controlplane feature disable ingress")
+        var argument = NameArgument();
+        var command = new CommandWithExamples(
+            "disable", "Turn a feature off for the whole cluster.", "controlplane feature disable ingress")
         {
             argument,
         };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            var name = parsed.GetValue(argument)!;
-            var feature = FindFeature(name)
-                ?? throw new InputException($"unknown feature \"{name}\"; use one of {FeatureNames}");
+            var feature = Find(parsed.GetValue(argument)!);
             using var cluster = options.Connect(parsed, terminal);
-            var switches = await SetAsync(cluster.Client, name, "false", cancellationToken);
-            terminal.Out.WriteLine(switches.IsEnabled(feature)
-                ? $"feature {name} stays enabled until you also disable the higher version levels, which include it"
-                : $"feature {name} disabled");
+            await SetAsync(cluster.Client, feature, "false", cancellationToken);
+            terminal.Out.WriteLine($"feature {feature.Name} disabled");
             return ExitCode.Success;
         });
         return command;
     }
 
-    private static ClusterFeature? FindFeature(string name) =>
-        ClusterFeature.All.FirstOrDefault(feature => feature.Name == name);
-
-    /// <exception cref="UserException">Some server may not know the release's features.</exception>
-    private static async Task RequireSupportAsync(
-        string name, ProductRelease release, Cluster cluster, Terminal terminal, CancellationToken cancellationToken)
+    private static Argument<string> NameArgument()
     {
-        MemberListing servers;
-        try
-        {
-            servers = await ListServersAsync(cluster, terminal, cancellationToken);
-        }
-        catch (ApiException forbidden) when (forbidden.Status.Code == 403)
-        {
-            throw new UserException($"cannot enable {name}; ask an administrator to run this command",
-                $"listing the servers failed: {forbidden.Message}");
-        }
-
-        if (FeatureSupport.FindProblem(servers, release) is { } problem)
-        {
-            throw new UserException($"cannot enable {name}: {problem}");
-        }
+        var argument = new Argument<string>("NAME") { Description = $"One of {FeatureNames}.", HelpName = "NAME" };
+        argument.CompletionSources.Add(_ => ClusterFeature.All.Select(feature => feature.Name));
+        return argument;
     }
 
-    private static async Task<MemberListing> ListServersAsync(
-        Cluster cluster, Terminal terminal, CancellationToken cancellationToken) =>
-        AdministrationBodies.ReadResponse<MemberListing>(
-            await MemberApi.SendAsync(cluster, terminal, HttpMethod.Get, "members", null, cancellationToken));
+    private static ClusterFeature Find(string name)
+    {
+        if (ClusterFeature.All.FirstOrDefault(feature => feature.Name == name) is { } found) return found;
+        var problem = RetiredSwitches.Includes(name) ? $"\"{name}\" is always on" : $"unknown feature \"{name}\"";
+        throw new InputException($"{problem}; use one of {FeatureNames}");
+    }
 
-    /// <summary>Sets one switch, and returns all of them.</summary>
-    private static async Task<ClusterSettings> SetAsync(
-        IResourceClient client, string name, string value, CancellationToken cancellationToken)
+    private static Task SetAsync(
+        IResourceClient client, ClusterFeature feature, string value, CancellationToken cancellationToken)
     {
         var document = new JsonObject
         {
             ["apiVersion"] = "v1",
             ["kind"] = "ConfigMap",
             ["metadata"] = new JsonObject { ["name"] = ClusterFeature.Key.Name },
-            ["data"] = new JsonObject { [name] = value },
+            ["data"] = new JsonObject { [feature.Name] = value },
         };
 
         // An apply creates a missing ConfigMap. With one field manager per feature, it keeps the other keys.
-        var query = new WriteQuery($"feature-{name}") { Force = true };
-        var stored = await client.PatchAsync(
+        var query = new WriteQuery($"feature-{feature.Name}") { Force = true };
+        return client.PatchAsync(
             ClusterFeature.Key, null, PatchKind.Apply, JsonBytes.Of(document), query, cancellationToken);
-        return ClusterSettings.Of(stored.As<ConfigMap>());
     }
 }

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Firewall;
 using ControlPlane.Agent.Networking.Links;
-using ControlPlane.Agent.Networking.State;
 using ControlPlane.Harness;
 using Microsoft.Extensions.Logging.Abstractions;
 

@@ -49,20 +49,6 @@ public sealed class NewerInputTests
         Assert.Contains(await WarningsOfAsync(Kind, Autoscaler + External), one => one.Contains("0 is treated as 1"));
     }
 
-    [Theory]
-    [InlineData("HorizontalPodAutoscaler", Autoscaler + External, "spec.minReplicas")]
-    [InlineData("CSIDriver", "serviceAccountTokenInSecrets: true, tokenRequests: [{audience: a}]", "InSecrets")]
-    [InlineData("Job", "template: {spec: {restartPolicy: Never, containers: [{name: a, image: i, "
-        + "restartPolicy: Never}]}}", "containers[0].restartPolicy")]
-    public async Task What_an_older_server_would_mishandle_waits_for_level_6(string kind, string spec, string path)
-    {
-        _api.VersionFloor = 5;
-        var rejection = await Assert.ThrowsAsync<ApiException>(() => WarningsOfAsync(kind, spec));
-        Assert.Contains($"{path} needs version level 6", rejection.Message);
-        _api.VersionFloor = 6;
-        await WarningsOfAsync(kind, spec);
-    }
-
     private Task<List<string>> WarningsOfAsync(string kind, string spec)
     {
         var resource = KindTable.Served.All.Where(one => one.Kind.Kind == kind).MaxBy(one => one.Kind.Version)!;

@@ -1,11 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
-using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Resources;
 
@@ -19,7 +16,7 @@ public sealed class OwnKindWriteTests
     [Fact]
     public async Task A_spec_is_stored_as_written_and_another_spelling_is_no_change()
     {
-        await using var api = await StartAsync(level: 8);
+        await using var api = await TestPipeline.StartAsync();
         const string Spec = "spec: {weight: 1, borrowing: true, parent: '', limit: {cpu: 4, memory: 2048Mi}}";
         var queue = await api.CreateAsync(Queue.Resource, "q", Spec);
         AssertSpec(Spec, queue);
@@ -35,7 +32,7 @@ public sealed class OwnKindWriteTests
     [Fact]
     public async Task Steps_get_their_defaults_only_in_the_view_and_stay_immutable()
     {
-        await using var api = await StartAsync(level: 8);
+        await using var api = await TestPipeline.StartAsync();
         var run = await api.CreateAsync(WorkflowRun.Resource, "r", RunOf("1"));
         AssertSpec(RunOf("1"), run);
         var step = run.As<WorkflowRun>().Spec.Steps[0];
@@ -50,7 +47,7 @@ public sealed class OwnKindWriteTests
     [Fact]
     public async Task A_databases_number_draws_a_warning_and_its_controller_sees_one_spelling()
     {
-        await using var api = await StartAsync(level: 8);
+        await using var api = await TestPipeline.StartAsync();
         var request = TestPipeline.Request();
         var server = await api.CreateAsync(
             DatabaseServer.Resource, "a-postgres", $"spec: {{{Database}, cpu: 0.01, size: 1024Mi}}", request);
@@ -62,23 +59,9 @@ public sealed class OwnKindWriteTests
     }
 
     [Fact]
-    public async Task Below_level_8_a_write_has_the_form_of_earlier_releases_and_a_later_one_adds_conditions()
-    {
-        await using var api = await StartAsync(level: 7);
-        var queue = await api.CreateAsync(Queue.Resource, "q", "spec: {limit: {cpu: 4}}");
-        AssertSpec("spec: {weight: 1, borrowing: true, limit: {cpu: '4'}}", queue);
-        var backup = await api.CreateAsync(VolumeBackup.Resource, "b", "spec: {claim: c}");
-        Assert.Equal("", ConditionsOf(await SetStatusAsync(api, backup, "phase: Failed")));
-
-        api.Store.VersionFloor = 8;
-
-        Assert.Equal("Ready=False Failed, Stalled=True Failed", ConditionsOf(await SetStatusAsync(api, backup, "")));
-    }
-
-    [Fact]
     public async Task The_conditions_of_a_run_follow_its_phase_and_its_retry()
     {
-        await using var api = await StartAsync(level: 8);
+        await using var api = await TestPipeline.StartAsync();
         var run = await api.CreateAsync(WorkflowRun.Resource, "r", RunOf("1"));
         Assert.Equal("Ready=False Pending", ConditionsOf(run));
 
@@ -93,7 +76,7 @@ public sealed class OwnKindWriteTests
     [Fact]
     public async Task A_queue_may_precede_its_parent_but_not_close_a_cycle()
     {
-        await using var api = await StartAsync(level: 8);
+        await using var api = await TestPipeline.StartAsync();
         var request = TestPipeline.Request();
         var queue = await api.CreateAsync(Queue.Resource, "a", "spec: {parent: b}", request);
 
@@ -102,15 +85,6 @@ public sealed class OwnKindWriteTests
         var cycle = await Assert.ThrowsAsync<ApiException>(
             () => api.CreateAsync(Queue.Resource, "b", "spec: {parent: a}"));
         Assert.Contains("b → a → b", cycle.Message);
-    }
-
-    private static async Task<TestPipeline> StartAsync(int level)
-    {
-        var api = await TestPipeline.StartAsync();
-        await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
-        await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name, "metadata: {namespace: kube-system}");
-        api.Store.VersionFloor = level;
-        return api;
     }
 
     private static string RunOf(string cpu) => "spec: {attempt: 1, steps: [{name: s, job: {template: {spec: "

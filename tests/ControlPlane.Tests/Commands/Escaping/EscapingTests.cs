@@ -59,7 +59,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "app db destroy redis -a web --confirm web", "app credential -a web",
         "plugin list", "plugin describe web", "plugin logs web", "plugin rollback web", "plugin remove web",
         "user add u --role view --namespace default", "user list", "user revoke u",
-        "feature list", "feature enable ingress", "feature enable 0.3", "feature disable ingress",
+        "feature list", "feature enable ingress", "feature disable ingress",
         "notify set https://hooks.test/a", "notify status", "notify off",
         "notify silence backup", "notify unsilence backup", "notify silences",
         "keys status", "keys rotate ca", "keys kubeconfig FILES/admin", "keys retire", "keys revoke --user u",

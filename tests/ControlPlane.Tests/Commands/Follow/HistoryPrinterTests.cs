@@ -18,7 +18,6 @@ public sealed class HistoryPrinterTests
     [InlineData(2, "down", false, false)]
     [InlineData(null, "down", false, false)]
     [InlineData(1, "down", true, false)]
-    [InlineData(1, HistoryLine.OldAgent, false, false)]
     public async Task A_search_fails_only_if_no_node_responded(int? agents, string reason, bool hasLine, bool fails)
     {
         List<HistoryLine> lines = [Line with { Kind = HistoryKind.Start, AgentCount = agents }];

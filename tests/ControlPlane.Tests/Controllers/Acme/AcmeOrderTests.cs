@@ -207,14 +207,9 @@ public sealed class AcmeOrderTests : IDisposable
     }
 
     [Fact]
-    public void Nothing_is_ordered_without_a_directory_or_beside_an_old_proxy()
+    public void Nothing_is_ordered_without_a_directory()
     {
         Add("blue", "a.test");
-        var report = _proxyReport;
-        _proxyReport = null;
-        Assert.Empty(Sweep().Due);
-        Assert.Contains("rollout restart", Assert.Single(Events()));
-        _proxyReport = report;
         _settings = _settings.Clear();
         Assert.Empty(Sweep().Due);
     }

@@ -201,19 +201,6 @@ public sealed class IngressControllerTests
         }
     }
 
-    [Fact]
-    public void A_protected_Ingress_is_a_problem_until_every_proxy_enforces_rules()
-    {
-        var ingress = IngressOf("blue", "web", age: 1, "a.test");
-        var allowlist = Map($"{IngressPolicy.Nginx}whitelist-source-range", "10.0.0.0/8");
-        Apply(ingress with { Metadata = ingress.Metadata with { Annotations = allowlist } });
-        Assert.Equal(["RulesNotEnforced"], Reasons());
-        Apply(LeaseWith(IngressPolicy.SupportAnnotation, "true"));
-        Assert.Equal(["RulesNotEnforced", "RulesEnforced"], Reasons());
-
-        IEnumerable<string> Reasons() => _events.Select(one => one.Reason).Where(one => one != "InvalidBackend");
-    }
-
     [Theory]
     [InlineData(80, "the LoadBalancer Service edge/traefik;")]
     [InlineData(81, "another process;")]

@@ -51,7 +51,7 @@ public sealed class RejectedWriteTests : IAsyncDisposable
     private readonly TestApi _api;
     private Task _running = Task.CompletedTask;
 
-    public RejectedWriteTests() => _api = new(_time) { VersionFloor = 5 };
+    public RejectedWriteTests() => _api = new(_time);
 
     public static TheoryData<string, string> Writes => [.. RejectionScenario.All
         .SelectMany(scenario => scenario.Writes.Keys, (scenario, write) => (scenario.Name, write))];

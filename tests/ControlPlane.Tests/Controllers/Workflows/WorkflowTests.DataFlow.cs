@@ -150,16 +150,6 @@ public sealed partial class WorkflowTests
             $"parameters: {{p: x}}, steps: [{{name: a, outputs: [v], JOB}}, {{name: b, {step}}}]", cause);
 
     [Fact]
-    public async Task A_workflow_without_data_flow_writes_no_field_of_version_level_4()
-    {
-        Create(Workflow.Resource, $"schedule: R1//P1D, {Graph}");
-        await FinishJobsAsync();
-        var run = await _api.GetAsync(
-            new(WorkflowRun.Resource, "ns", Run.Metadata.Name), TestContext.Current.CancellationToken);
-        Assert.DoesNotMatch("inputs|outputs|items|index|parameters|forEach|stopped", run.ToDocument().ToJsonString());
-    }
-
-    [Fact]
     public void A_backfill_has_the_past_slots_of_local_days()
     {
         var workflow =

@@ -89,7 +89,6 @@ public sealed class SurveyRulesTests
     [Fact]
     public void A_build_cache_and_a_disposable_claim_need_no_backup()
     {
-        Assert.Empty(Check("controlplane_volume_backup_missing{claim=\"a/web.build-cache\"} 1"));
         Assert.True(DisposableClaims.Includes(new ObjectMeta { Name = "web.build-cache" }));
         Assert.False(DisposableClaims.Includes(new ObjectMeta { Name = "data" }));
         var annotations = ImmutableDictionary<string, string>.Empty.Add(DisposableClaims.Annotation, "true");

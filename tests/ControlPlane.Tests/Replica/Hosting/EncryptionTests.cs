@@ -31,15 +31,11 @@ public sealed class EncryptionTests
         }
     }
 
-    [Theory]
-    [InlineData(3, 2)]
-    [InlineData(4, 4)]
-    public async Task Reencryption_leaves_no_plaintext_and_nothing_that_needs_the_earlier_key(
-        int allowedLevel, int floorWithoutKey)
+    [Fact]
+    public async Task Reencryption_leaves_no_plaintext_and_nothing_that_needs_the_earlier_key()
     {
         await using var group = await HostGroup.StartAsync(1, options => options with { Encryption = _keys });
-        group[0].AllowedLevel = () => allowedLevel;
-        await group.UntilAsync("the floor without a key", () => group[0].VersionFloor == floorWithoutKey);
+        await group.UntilAsync("the floor without a key", () => group[0].VersionFloor == VersionLevel.Previous);
         await group.PutCommittedAsync(0, Secret, Password);
         await group.StopAsync(0);
         Assert.True(Contains(group.DataDirectory(0), HostGroup.Bytes(Password)));
@@ -48,7 +44,7 @@ public sealed class EncryptionTests
         foreach (var key in new[] { _first, _second })
         {
             _keys.Replace([_first, _second], key.Id);
-            await group.UntilAsync("the floor", () => group[0].VersionFloor == allowedLevel);
+            await group.UntilAsync("the floor", () => group[0].VersionFloor == VersionLevel.Previous);
             Assert.Null(group[0].EncryptedWith);
             await group[0].ReencryptAsync(Token);
             Assert.Equal(key.Id, group[0].EncryptedWith);
@@ -69,24 +65,16 @@ public sealed class EncryptionTests
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task Nothing_is_encrypted_until_all_members_support_it_and_then_snapshots_reach_peers()
+    public async Task An_encrypted_snapshot_reaches_a_peer()
     {
         _keys.Replace([_first], _first.Id);
-        var level = 2;
         await using var group = await HostGroup.StartAsync(3, options => options with
         {
             Encryption = _keys,
-            Level = options.Name == "s2" ? level : 3,
             SnapshotEntries = 4,
             KeptEntries = 1,
         });
-        await group.UntilAsync("the old floor", () => group[0].VersionFloor == 2);
-        await WriteAsync("before");
-        await group.StopAsync(2);
-        Assert.False(Contains(group.DataDirectory(2), Convert.FromHexString(_first.Id)));
-        level = 3;
-        await group.StartAsync(2);
-        await group.UntilAsync("the new floor", () => group[2].VersionFloor == 3);
+        await group.UntilAsync("the floor", () => group[2].VersionFloor == VersionLevel.Previous);
 
         await group.StopAsync(2);
         await WriteAsync(Password);
@@ -109,7 +97,7 @@ public sealed class EncryptionTests
         using var scratch = new Scratch();
         _keys.Replace([_first], _first.Id);
         await using var group = await HostGroup.StartAsync(1, options => options with { Encryption = _keys });
-        await group.UntilAsync("the floor", () => group[0].VersionFloor == 3);
+        await group.UntilAsync("the floor", () => group[0].VersionFloor == VersionLevel.Previous);
         await group.PutCommittedAsync(0, Secret, Password);
         await using (var file = File.Create(scratch["saved"])) await group[0].WriteSnapshotAsync(file, Token);
 

@@ -256,7 +256,8 @@ public sealed class MembershipTests
         await using var group = await HostGroup.StartAsync(
             3, options => options with { Level = levels[options.Name[1] - '0'] });
         var leader = await group.LeaderAsync();
-        await group.UntilAsync("the floor that needs no permission", () => group[leader].VersionFloor == 2);
+        await group.UntilAsync("the floor that needs no permission",
+            () => group[leader].VersionFloor == VersionLevel.Previous);
         for (var index = 0; index < 3; index++) group[index].AllowedLevel = () => newer;
         await group.UntilAsync("the first floor", () => group[leader].VersionFloor == older);
         for (var index = 0; index < 3; index++)

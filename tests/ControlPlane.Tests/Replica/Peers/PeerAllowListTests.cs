@@ -1,5 +1,6 @@
 using ControlPlane.Raft;
 using ControlPlane.Raft.Membership;
+using ControlPlane.Replica;
 using ControlPlane.Replica.Disks;
 using ControlPlane.Replica.Messages;
 using ControlPlane.Replica.Peers;
@@ -33,8 +34,20 @@ public sealed class PeerAllowListTests
             ConnectionRejection.None, allowList.Authorize(HelloFrom(disk: 77, (ConnectionKind)kind)).Rejection);
     }
 
+    [Fact]
+    public void A_peer_before_the_previous_release_is_rejected_at_any_floor_but_not_made_to_exit()
+    {
+        var allowList = new PeerAllowList(Self, WithDisks, new PeerDiskIds(new FakeDisk()));
+        var hello = HelloFrom(disk: 77, ConnectionKind.Messages);
+        Assert.Equal(ConnectionRejection.None, RejectionOf(VersionLevel.Previous));
+        Assert.Equal(ConnectionRejection.Other, RejectionOf(VersionLevel.Previous - 1));
+
+        ConnectionRejection RejectionOf(int level) =>
+            allowList.Authorize(hello with { Caller = hello.Caller with { Level = level } }).Rejection;
+    }
+
     private static Hello HelloFrom(ulong disk, ConnectionKind kind) =>
         new(
             Hello.CurrentVersion, Self.ClusterId, Other.Id, new ReplicaId(1), kind,
-            new PeerInfo(Other.Name, disk, 1), Other.PeerAddress);
+            new PeerInfo(Other.Name, disk, VersionLevel.Current), Other.PeerAddress);
 }

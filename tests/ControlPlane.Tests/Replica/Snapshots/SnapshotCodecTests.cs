@@ -77,7 +77,7 @@ public sealed class SnapshotCodecTests
     }
 
     [Fact]
-    public void Version_2_is_read_and_is_written_while_the_floor_is_1()
+    public void Version_2_is_read_and_survives_being_written_again()
     {
         // Revision 3, floor 1, 7 renewals, lease 5 with 20 of 30 s left from renewal 6, quota 100, one alarm, and
         // requests 4 and 6 of member 9's second incarnation.
@@ -92,10 +92,8 @@ public sealed class SnapshotCodecTests
         var session = Assert.Single(restored.CaptureImage(Mark).Sessions.Sessions);
         Assert.Equal([4UL, 6UL], session.Applied);
 
-        var written = new MemoryStream();
-        var atFloor1 = Mark with { Configuration = Mark.Configuration with { VersionFloor = 1 } };
-        SnapshotCodec.Write(restored.CaptureImage(atFloor1), written.Write);
-        Assert.Equal([.. BitConverter.GetBytes(head.Length), .. head, 0, 0, 0, 0], written.ToArray());
+        var again = Read(Write(restored)).View;
+        Assert.Equal((restored.View.FullStateHash, false), (again.FullStateHash, again.Head.CountsOverhead));
     }
 
     [Fact]

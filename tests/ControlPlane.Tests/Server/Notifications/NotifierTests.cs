@@ -207,23 +207,22 @@ public sealed class NotifierTests : HttpMessageHandler
     }
 
     [Fact]
-    public async Task A_leader_of_the_last_release_sees_only_what_it_would_find_and_loses_nothing()
+    public async Task Problems_that_were_stored_under_a_second_key_stay_open_and_are_resolved_once()
     {
-        var stuck = Problem("db") with { What = "is stuck starting" };
-        await RunAsync(60, Problem("web"), Problem("db"));
-        _sample = NearQuota;
-        await RunAsync(60, Problem("web"), stuck);
-        Assert.Equal("shop/deployments.apps/web\tdown\tdeployment/web in shop is crash-looping",
-            Status(NotificationStatus.OpenKey));
+        await RunAsync(60, Problem("web"));
+        var data = new JsonObject
+        {
+            ["target"] = _target.Id,
+            ["lastPostTime"] = "2000-01-01T00:00:00Z",
+            ["otherTarget"] = _target.Id,
+            ["otherOpen"] = $"{Status("open")}\nshop/deployments.apps/api\tup\tdeployment/api in shop failed",
+        };
+        await NotificationStatus.ApplyAsync(_api, "controlplane-notifier", data, null, default);
+        _notifier = null;
 
-        // It resolves one problem and posts another.
-        await WriteAsLastReleaseAsync("shop/deployments.apps/api\tup\tdeployment/api in shop failed");
-        Assert.Equal(["Resolved: deployment/api in shop failed."], await RunAsync(120, stuck));
-
-        // It greets another webhook, which has heard of nothing else.
-        _target = _target with { Id = "2" };
-        await WriteAsLastReleaseAsync("");
-        Assert.Matches("^Down: deployment/db .*\nWarning: the store", Assert.Single(await RunAsync(60, stuck)));
+        Assert.Equal(["Resolved: deployment/api in shop failed."], await RunAsync(120, Problem("web")));
+        Assert.Equal("", Status("otherOpen"));
+        Assert.Equal("shop/deployments.apps/web\tdown\tdeployment/web in shop is crash-looping", Status("open"));
     }
 
     [Fact]
@@ -297,19 +296,6 @@ public sealed class NotifierTests : HttpMessageHandler
 
     private string Status(string key) =>
         _api.Find(NotificationStatus.Key)!.As<ConfigMap>().Data!.GetValueOrDefault(key, "");
-
-    private async Task WriteAsLastReleaseAsync(string open)
-    {
-        var data = new JsonObject
-        {
-            ["target"] = _target.Id,
-            ["lastPostTime"] = "2000-01-01T00:00:00Z",
-            ["lastError"] = "",
-            ["open"] = open,
-        };
-        await NotificationStatus.ApplyAsync(_api, "controlplane-notifications", data, null, default);
-        _notifier = null;
-    }
 
     private async Task SilenceAsync(string id, DateTimeOffset? until = null)
     {

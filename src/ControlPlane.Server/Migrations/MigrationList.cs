@@ -1,0 +1,29 @@
+using System.Collections.Immutable;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Apps.Rollouts;
+
+namespace ControlPlane.Server.Migrations;
+
+/// <summary>The migrations, in the order in which the leader runs them once the floor has risen (ADR 261).</summary>
+internal static class MigrationList
+{
+    /// <summary>Only append, because the cluster stores how many have finished.</summary>
+    public static ImmutableArray<Migration> All { get; } =
+    [
+        new("conditions", ConditionMigration.RunAsync),
+        new("app-defaults", (context, stop) => AppDefaultsMigration.RunAsync(context.Client, stop)),
+        new("secret-encryption", EncryptSecretsAsync),
+    ];
+
+    /// <summary>Returns the settings with which a cluster has nothing to migrate.</summary>
+    public static Dictionary<string, string> SettingsOfNewCluster()
+    {
+        var settings = RetiredSwitches.Names.ToDictionary(name => name, _ => "true");
+        settings[ClusterSettings.MigrationsKey] = $"{All.Length}";
+        return settings;
+    }
+
+    // A cluster from 0.1 has no key. Once it has one, each server rewrites its own files.
+    private static Task EncryptSecretsAsync(MigrationContext context, CancellationToken stop) =>
+        context.Keys?.EnsureEncryptionAsync(stop) ?? Task.CompletedTask;
+}
