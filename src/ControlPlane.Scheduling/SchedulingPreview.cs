@@ -6,8 +6,8 @@ using ControlPlane.Scheduling.Status;
 namespace ControlPlane.Scheduling;
 
 /// <summary>
-/// Runs <see cref="SchedulingPass"/> as a new leader would, at one instant, and writes nothing. Victims never exit, so
-/// their preemptors stay nominated.
+/// Runs <see cref="SchedulingPass"/> as a new leader would, at one instant, and writes nothing. Every binding succeeds
+/// at once. Victims never exit, so their preemptors stay nominated.
 /// </summary>
 /// <param name="state">An empty state.</param>
 internal sealed class SchedulingPreview(ClusterState state, DateTimeOffset now)
@@ -33,6 +33,9 @@ internal sealed class SchedulingPreview(ClusterState state, DateTimeOffset now)
         {
             Invariant.That(count < PassesMax);
             var decisions = _pass.Decide();
+
+            // Later passes preempt, promote and count the volumes of bound pods only.
+            foreach (var pod in decisions.Placed) state.FinishBinding(pod, SchedulingPhase.Bound);
             foreach (var (pod, _, victims) in decisions.Preemptions) _victims[pod] = victims;
             var restarts = RestartsOf(decisions.Stopped);
             if (!decisions.HasMore && restarts.Count == 0) return;
