@@ -10,10 +10,16 @@ public sealed partial class AgingClusterTests(ITestOutputHelper output)
     [InlineData(0, 5)]
     // With the default seed, a gang that can never start is ahead of a guaranteed pod.
     [InlineData(10_112, 1)]
+    // With the default seed, a pod could take reserved memory only by displacing its queue's borrowers.
+    [InlineData(19, 1)]
     [InlineData(5, 210, Explicit = true, Traits = ["Speed", "Slow"])]
     [InlineData(0, 4, true)]
     // With the default seed, the holder of the reservation must preempt where an alike pod has failed.
     [InlineData(96, 1, true)]
+    // With the default seed, a pod could take a reserved CPU only by displacing its queue's borrowers.
+    [InlineData(86, 1, true)]
+    // With the default seed, a replacement starts first and is then preempted, which the plan must predict.
+    [InlineData(53, 1, true)]
     [InlineData(4, 96, true, Explicit = true, Traits = ["Speed", "Slow"])]
     public async Task At_rest_every_pod_that_may_preempt_runs_and_no_victim_was_protected(
         int first, int count, bool isMixed = false)

@@ -111,10 +111,17 @@ internal sealed class SharingOracle(IReadOnlyList<ModelNode> nodes)
     }
 
     // A pod leaves a node's free capacity to a borrower of its queue that is too large to be promoted yet.
-    private bool YieldsToBorrower(ModelPod pod, ModelNode node, List<ModelPod> regular, List<ModelPod> held) =>
-        !pod.App.IsGang && CountFitting(pod, node, regular) > 0
-        && held.Exists(other => other.IsRevocable && other.Node == node.Name && other.Queue.Name == pod.Queue.Name
-            && other.Priority >= pod.Priority && CountFitting(other, node, regular) == 0);
+    // It also leaves reserved capacity that borrowers use. That is not free, so none of them is promoted to it.
+    private static bool YieldsToBorrower(ModelPod pod, ModelNode node, List<ModelPod> regular, List<ModelPod> held)
+    {
+        var running = held.FindAll(other => other.Node == node.Name && !other.IsReserved);
+        var fitsFree = CountFitting(pod, node, regular) > 0;
+        var fitsOnlyWithoutBorrowers = CountFitting(pod, node, running) == 0
+            && CountFitting(pod, node, running.Where(other => !other.IsRevocable)) > 0;
+        return !pod.App.IsGang && (fitsFree || fitsOnlyWithoutBorrowers)
+            && running.Exists(other => other.IsRevocable && other.Queue.Name == pod.Queue.Name
+                && other.Priority >= pod.Priority && CountFitting(other, node, regular) == 0);
+    }
 
     private bool Outranks(ModelPod pod, ModelPod victim, List<ModelPod> before, List<ModelPod> left)
     {
