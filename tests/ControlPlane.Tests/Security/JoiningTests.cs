@@ -6,7 +6,6 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;
