@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
@@ -22,28 +23,45 @@ namespace ControlPlane.Apps.Rollouts;
 /// </summary>
 internal static class AppDefaultsMigration
 {
-    /// <summary>Handles all namespaces. Idempotent. It throws if a write is rejected.</summary>
+    private const int NamedAppsMax = 5;
+
+    /// <summary>Handles all namespaces. Idempotent.</summary>
+    /// <exception cref="ApiException">A write was rejected. All other apps were migrated first.</exception>
     public static async Task RunAsync(IResourceClient client, CancellationToken stop)
     {
         var stored = await client.ListAsync(ConfigMap.Resource, new(null, $"{AppLabels.App},{AppRelease.Label}"), stop);
         var releases = stored.Items.Select(ReadOrNull).OfType<AppRelease>();
+        var rejections = new List<string>();
         foreach (var history in releases.GroupBy(release => (release.Version.Namespace, release.Version.Name)))
         {
             var app = history.MaxBy(release => release.Number)!.Version;
             if (app.Flags.GetValueOrDefault(DefaultsMarkers.Flag) == DefaultsMarkers.Current) continue;
             var store = new AppStore(client, app.Namespace, app.Name);
-            await ScheduleBackupsAsync(store, app, stop);
-            await MarkSchedulesAsync(store, app, stop);
+            try
+            {
+                await ScheduleBackupsAsync(store, app, stop);
+                await MarkSchedulesAsync(store, app, stop);
+            }
+            catch (ApiException rejection)
+            {
+                rejections.Add($"app {app.Namespace}/{app.Name}: {rejection.Message}");
+            }
         }
+
+        if (rejections.Count > 0) throw ApiErrors.NotNow(string.Join("; ", rejections.Take(NamedAppsMax)));
     }
 
     private static AppRelease? ReadOrNull(ResourceObject stored)
     {
         try
         {
-            return AppRelease.Of(stored);
+            // The settings are parsed only when they are read.
+            var release = AppRelease.Of(stored);
+            _ = AppVolume.AllOf(release.Version);
+            _ = release.Version.Settings.Schedules;
+            return release;
         }
-        catch (UserException)
+        catch (Exception invalid) when (invalid is UserException or FormatException or InvalidOperationException)
         {
             // Any tenant can give a ConfigMap these labels. The app's commands report it.
             return null;

@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Ownership;
 using ControlPlane.Controllers.Pods;
 using ControlPlane.Scheduler.Columns;
@@ -70,7 +71,8 @@ internal sealed class DaemonSetSync
         var matchesNodeName = _set.Spec.Template.Spec.NodeName is not { Length: > 0 } name || name == facts.Name;
         var shouldRun = matchesNodeName && constraints.RejectionReason(facts) is null;
         var mayStay = matchesNodeName && constraints.RejectionReason(evicting) is null;
-        return new(facts.Name, shouldRun, mayStay, pods);
+        var isUnreachable = node.Status.Conditions.Find("Ready")?.Status == "Unknown";
+        return new(facts.Name, shouldRun, mayStay, pods) { IsUnreachable = isUnreachable };
     }
 
     // Replaces failed pods, and deletes surplus pods and pods on nodes that are no longer eligible.
@@ -130,7 +132,8 @@ internal sealed class DaemonSetSync
     // Creates the new pod first and deletes the old one once the new one is available.
     private void UpdateBySurge()
     {
-        var surging = _nodes.Count(
+        // Unlike in Kubernetes, a pod that cannot start on an unreachable node does not hold up the other nodes.
+        var surging = _nodes.Where(daemonNode => !daemonNode.IsUnreachable).Count(
             daemonNode => daemonNode.Alive.Exists(IsUpdated) && daemonNode.Alive.Exists(pod => !IsUpdated(pod))
             && !daemonNode.Alive.Exists(pod => IsUpdated(pod) && IsAvailable(pod)));
         foreach (var daemonNode in _nodes.Where(daemonNode => daemonNode.ShouldRun))
@@ -213,6 +216,8 @@ internal sealed class DaemonSetSync
     /// <param name="Pods">The pods that target the node, including finished and terminating ones.</param>
     private sealed record DaemonNode(string Node, bool ShouldRun, bool MayStay, List<Pod> Pods)
     {
+        public bool IsUnreachable { get; init; }
+
         public List<Pod> Alive { get; } = [.. Pods.Where(pod => pod.IsAlive)];
     }
 }

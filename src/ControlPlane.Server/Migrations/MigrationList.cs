@@ -10,9 +10,9 @@ internal static class MigrationList
     /// <summary>Only append, because the cluster stores how many have finished.</summary>
     public static ImmutableArray<Migration> All { get; } =
     [
+        new("secret-encryption", EncryptSecretsAsync),
         new("conditions", ConditionMigration.RunAsync),
         new("app-defaults", (context, stop) => AppDefaultsMigration.RunAsync(context.Client, stop)),
-        new("secret-encryption", EncryptSecretsAsync),
     ];
 
     /// <summary>Returns the settings with which a cluster has nothing to migrate.</summary>

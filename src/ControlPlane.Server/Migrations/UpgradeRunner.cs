@@ -47,13 +47,15 @@ internal sealed class UpgradeRunner(IResourceClient client, IReadOnlyList<Migrat
         {
             await RaiseLevelAsync(world, stop);
         }
+        else if (world.VersionFloor < VersionLevel.Current && world.Settings.MigrationCount < migrations.Count)
+        {
+            // A server has gone down since the level was recorded.
+            _holders = await FloorHolders.FindAsync(world.Members, client, stop);
+        }
         else
         {
             _holders = [];
-            if (world is { Leader: { } leader, VersionFloor: >= VersionLevel.Current })
-            {
-                await MigrateAsync(world.Settings.MigrationCount, leader, stop);
-            }
+            if (world.Leader is { } leader) await MigrateAsync(world.Settings.MigrationCount, leader, stop);
         }
 
         _attempt = null;

@@ -144,6 +144,7 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
         if (isJoining)
         {
             await _checks.CheckPodRulesAsync(cluster, stop);
+            await membership.RequireApprovalAsync(request.AcceptsChanges, stop);
             _host = (_host with { Peers = await membership.AddAsync(hasNode: false, stop) }).Save();
         }
 

@@ -19,6 +19,19 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
     // A server that has just started lists the others as unreachable until they have connected to it.
     private static readonly TimeSpan PartnerWait = TimeSpan.FromSeconds(15);
 
+    /// <summary>A server of this release upgrades a cluster that it joins, and so needs the same approval.</summary>
+    public async Task RequireApprovalAsync(bool isAccepted, CancellationToken stop)
+    {
+        var accepted = await Retries.WhileAsync(TryAsync, MemberApi.MayBeTemporary, RetryInterval, timeout, stop);
+        foreach (var line in accepted) terminal.Out.WriteLine(line);
+
+        async Task<List<string>> TryAsync()
+        {
+            var listing = await MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop);
+            return await UpgradeApproval.RequireAsync(listing, cluster.Client, isAccepted, stop);
+        }
+    }
+
     /// <summary>Adds the server as a learner, once it is known to reach the others.</summary>
     /// <param name="hasNode">Whether the Node of its name is its own, as when only its server is replaced.</param>
     /// <returns>The value of its <c>--join</c>.</returns>

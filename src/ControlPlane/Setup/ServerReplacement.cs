@@ -69,8 +69,9 @@ internal sealed class ServerReplacement(
             $"If there are none, use: controlplane setup {RestoreFlags}");
         var own = FindOwn(view);
         using var cluster = Servers.Connect(views.Where(HasQuorum).Select(one => one.Url));
-        await NodeMove.PermitAsync(host, cluster, stop);
         var membership = new ServerMembership(host, cluster, terminal, request.Timeout);
+        await membership.RequireApprovalAsync(request.AcceptsChanges, stop);
+        await NodeMove.PermitAsync(host, cluster, stop);
         await HostService.StopAsync("server");
         try
         {

@@ -40,10 +40,10 @@ internal static class UpgradeApproval
             $"the upgrade would affect existing work, so nothing was changed. To go on, add {Flag}", [.. effects]);
     }
 
-    /// <summary>Returns the error for a cluster that has no leader, and so cannot be checked.</summary>
+    /// <summary>Returns the error for a server through which the cluster cannot be checked.</summary>
     public static UserException NotChecked() => new(
-        "the cluster is unavailable, so what the upgrade would affect is unknown, and nothing was changed. Start the "
-        + $"servers, or add {Flag} if another server is upgraded already or you upgrade a stopped cluster");
+        "this host's server is down or has no leader, so nothing was checked, saved or changed. Upgrade a running "
+        + $"server first. Add {Flag} if one is upgraded already, or you upgrade a stopped cluster");
 
     private static async Task<string?> FindTooOldAsync(
         MemberListing listing, IResourceClient client, CancellationToken stop)
@@ -58,11 +58,12 @@ internal static class UpgradeApproval
 
     private static string[] StoppedSteps() =>
     [
-        "1. Save the data: controlplane snapshot save before-upgrade.snapshot",
+        "1. Save the only way back: controlplane snapshot save before-upgrade.snapshot",
         "2. On every host: systemctl stop controlplane-agent. Then on every server: systemctl stop controlplane-server",
         "3. On every server, add CONTROLPLANE_NODE_MONITOR_GRACE_PERIOD=1h to "
             + $"{InstallCommand.EnvironmentPathOf("server")}, so that no node counts as lost",
         $"4. On all servers at the same time, run the new binary's `setup {Flag}`. Then run `setup` on the other hosts",
         "5. On one server at a time, remove that line, and run `controlplane setup`",
+        "6. If the cluster was of 0.2, delete the ingress proxy's pods, which cannot hand their ports over",
     ];
 }

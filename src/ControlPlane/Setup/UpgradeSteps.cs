@@ -38,7 +38,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
         catch (ServerUnreachableException)
         {
             // The server is down, and the restart may be what repairs it.
-            RequireAcceptanceOfUnknownEffects();
+            GoOnUnchecked();
             return;
         }
 
@@ -50,7 +50,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
 
         if (listing.Members.FirstOrDefault(member => member.Role == "leader") is not { } leader)
         {
-            RequireAcceptanceOfUnknownEffects();
+            GoOnUnchecked();
             return;
         }
 
@@ -60,22 +60,22 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
         {
             var accepted = await UpgradeApproval.RequireAsync(listing, cluster.Client, request.AcceptsChanges, stop);
             foreach (var line in accepted) terminal.Out.WriteLine(line);
-
-            // A rollback must not replace the snapshot from before the upgrade.
-            var path = SetupState.SnapshotPath;
-            if (File.Exists(path)) AtomicFile.Publish(path, SetupState.PreviousSnapshotPath, Durability.PowerLoss);
-            await SnapshotDownload.SaveAsync(cluster, terminal, path, stop);
-            terminal.Out.WriteLine($"Saved a snapshot to {path}");
+            SetSnapshotAside();
+            await SnapshotDownload.SaveAsync(cluster, terminal, SetupState.SnapshotPath, stop);
+            terminal.Out.WriteLine($"Saved a snapshot to {SetupState.SnapshotPath}");
         }
 
         if (leader.Name != name || !listing.Members.Any(member => member != leader && IsLiveVoter(member))) return;
         var next = await MemberApi.ChangeAsync(cluster, terminal, HttpMethod.Post, "move-leader", new(), stop);
         terminal.Out.WriteLine($"Moved the leadership to {next.Name}");
 
-        void RequireAcceptanceOfUnknownEffects()
+        void GoOnUnchecked()
         {
-            var isNewRelease = isUpgrade && host.ServerLevel < VersionLevel.Current;
-            if (isNewRelease && !request.AcceptsChanges) throw UpgradeApproval.NotChecked();
+            // A replaced server has no data left to upgrade.
+            if (!isUpgrade || request.ReplacesServer || host.ServerLevel >= VersionLevel.Current) return;
+            if (!request.AcceptsChanges) throw UpgradeApproval.NotChecked();
+            SetSnapshotAside();
+            terminal.Out.WriteLine("No snapshot is saved, because this server is down or has no leader");
         }
     }
 
@@ -117,7 +117,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
             : $"the server {member.Name} is of an earlier release";
     }
 
-    /// <summary>Restarts the ingress proxy, if there is one, once all its nodes run this version.</summary>
+    /// <summary>Restarts the ingress proxy, if there is one, once its ready nodes run this version.</summary>
     /// <param name="outdatedSince">A later restart, as by another host, makes this one unnecessary.</param>
     /// <returns>False if the restart is still due.</returns>
     public async Task<bool> RestartIngressAsync(DateTimeOffset outdatedSince, CancellationToken stop)
@@ -128,8 +128,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
         if (DateTimeOffset.TryParse(last, CultureInfo.InvariantCulture, out var at) && at > outdatedSince) return true;
         var path = $"/api/v1/nodes?labelSelector={Uri.EscapeDataString($"{BuiltInIngress.NodeLabel}=true")}";
         var nodes = JsonNode.Parse(await cluster.Connection.FetchAsync(HttpMethod.Get, path, cancellationToken: stop));
-        var versions = nodes.Items("items").Select(node => node.Text("status", "nodeInfo", "kubeletVersion"));
-        if (versions.Any(version => version != $"v{Product.Version}"))
+        if (nodes.Items("items").Any(HasOtherAgent))
         {
             terminal.Out.WriteLine("The ingress proxy is restarted once all its nodes are upgraded");
             return false;
@@ -161,6 +160,21 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
     {
         var text = gitVersion.Split(VersionMarker) is [_, var product] ? product.Split('-')[0] : "";
         return !Version.TryParse(text, out var release) || release < Version.Parse(own.Split('-')[0]);
+    }
+
+    // A node that is down must not keep the others' proxies, and with them the version floor, on the old release.
+    private static bool HasOtherAgent(JsonObject node)
+    {
+        var ready = node.Items("status", "conditions").FirstOrDefault(condition => condition.Text("type") == "Ready");
+        return ready.Text("status") == "True"
+            && node.Text("status", "nodeInfo", "kubeletVersion") != $"v{Product.Version}";
+    }
+
+    // The file of an earlier upgrade must not pass for this one's, and a rollback must not replace this one's.
+    private static void SetSnapshotAside()
+    {
+        if (!File.Exists(SetupState.SnapshotPath)) return;
+        AtomicFile.Publish(SetupState.SnapshotPath, SetupState.PreviousSnapshotPath, Durability.PowerLoss);
     }
 
     internal static bool IsLiveVoter(ListedMember member) =>

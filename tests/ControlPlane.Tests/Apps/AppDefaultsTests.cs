@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
@@ -125,6 +126,19 @@ public sealed class AppDefaultsTests
         foreach (var @namespace in namespaces) await StoreOldAppAsync(@namespace);
         Api.Create(ConfigMap.Resource, TestPipeline.Parse("metadata: {name: forged, namespace: ns, labels: "
             + $"{{{AppLabels.App}: other, {AppRelease.Label}: '1'}}}}, data: {{release.json: '{{'}}"));
+
+        var forger = new AppStore(Api, "ns", "forger");
+        var valid = App("ns", "processes: {web: {volumes: {data: {path: /a, size: 7Gi}}}}") with { Name = "forger" };
+        var record = new AppRelease(1, valid, "", "").ToConfigMap(forger).ToJsonString().Replace("7Gi", "x");
+        await forger.CreateAsync(ConfigMap.Resource, JsonNode.Parse(record)!.AsObject(), Stop);
+
+        // One team's policy does not keep the other team's volumes without backups.
+        Api.Reject = (_, key) => key.Namespace == "default" ? ApiErrors.BadRequest("a policy denies it") : null;
+        var rejection = await Assert.ThrowsAsync<ApiException>(() => AppDefaultsMigration.RunAsync(Api, Stop));
+        Assert.Contains("app default/shop: a policy denies it", rejection.Message);
+        var other = Api.Find<PersistentVolumeClaim>("ns", "shop.volume-data")!;
+        Assert.Contains(LocalVolumeAnnotations.BackupSchedule, other.Metadata.Annotations!.Keys);
+        Api.Reject = (_, _) => null;
 
         await AppDefaultsMigration.RunAsync(Api, Stop);
 

@@ -88,7 +88,11 @@ public sealed class ClusterStepTests : IAsyncLifetime
         string restartedAt, bool areNodesUpgraded, bool isDone, int patchCount)
     {
         var version = areNodesUpgraded ? Product.Version : "0.1.0";
-        Serve("/api/v1/nodes", $$"""{"items":[{"status":{"nodeInfo":{"kubeletVersion":"v{{version}}"} } }]}""");
+        Serve("/api/v1/nodes", $$"""
+            {"items":[
+            {"status":{"nodeInfo":{"kubeletVersion":"v{{version}}"},"conditions":[{"type":"Ready","status":"True"}]} },
+            {"status":{"nodeInfo":{"kubeletVersion":"v0.1.0"},"conditions":[{"type":"Ready","status":"Unknown"}]} }]}
+            """);
         Serve(Proxy, $$"""
             {"metadata":{"name":"controlplane-ingress","namespace":"kube-system","uid":"u","resourceVersion":"1"},
             "spec":{"template":{"metadata":{"annotations":

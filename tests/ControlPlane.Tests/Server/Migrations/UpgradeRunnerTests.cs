@@ -79,7 +79,9 @@ public sealed class UpgradeRunnerTests
     {
         var runner = NewRunner();
         await RunRoundAsync(runner);
+        _levels = [VersionLevel.Current, null];
         await RunRoundAsync(runner, floor: VersionLevel.Previous);
+        Assert.Equal(["server s2"], runner.Holders);
         await RunRoundAsync(runner, isLeader: false);
         Assert.Equal((VersionLevel.Current, 0), (Settings.VersionLevel, Settings.MigrationCount));
 
