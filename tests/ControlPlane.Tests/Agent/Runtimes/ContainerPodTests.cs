@@ -9,6 +9,7 @@ using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Wire;
 using ControlPlane.Harness.Images;
 using ControlPlane.Tests.Agent.Streams;
@@ -137,6 +138,8 @@ public sealed class ContainerPodTests : IAsyncLifetime
         agent.Api.AddPod("mighty", ImagePod("ls /dev; grep ' /sys sysfs rw' /proc/mounts && unshare --net id",
             main => main["securityContext"] = Given.Parse("{'privileged':true}")));
         agent.Api.AddPod("files", ImagePod("ulimit -Sn; ulimit -Hn"));
+        agent.Api.Create(RuntimeClassAdmission.Resource,
+            Given.Parse("{'metadata':{'name':'gvisor'},'handler':'gvisor'}"));
         agent.Api.AddPod("walled", ImagePod(spec: spec => spec["runtimeClassName"] = "gvisor"));
         agent.Api.AddPod("shared", ImagePod("id -G; touch /part/new; stat -c %g /part/new",
             main => main["volumeMounts"] =

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Wire;
@@ -182,6 +183,7 @@ public abstract class SpecFieldTests(AgentRuntime runtime) : RuntimeTests(runtim
         Node.Create(PersistentVolumeClaim.Resource, "data",
             "spec: {volumeName: pv, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}");
         Node.Patch(PersistentVolumeClaim.Resource, "data", "status: {phase: Bound}", "status");
+        Agent.Api.Create(RuntimeClassAdmission.Resource, RuntimeNode.Parse("metadata: {name: runc}\nhandler: runc"));
         Task<string> RunAsync(string pod, string policy, string readOnly, string script) => Node.RunAsync(pod, $$$"""
             runtimeClassName: runc
             securityContext: {fsGroup: 7, fsGroupChangePolicy: {{{policy}}} }
