@@ -5,11 +5,9 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Transfers;
 using ControlPlane.Agent.Volumes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Informers;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent;

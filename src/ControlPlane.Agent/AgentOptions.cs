@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.WebSockets;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Streams;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Images.Registries;

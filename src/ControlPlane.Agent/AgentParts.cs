@@ -8,7 +8,6 @@ using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Agent.Volumes.External;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent;

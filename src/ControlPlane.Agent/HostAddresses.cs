@@ -5,7 +5,6 @@ using ControlPlane.Agent.Networking.Floating;
 using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent;
 

@@ -21,14 +21,12 @@ using ControlPlane.Agent.Transfers;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Agent.Volumes.External;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Http;
 using ControlPlane.Images.Registries;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent;

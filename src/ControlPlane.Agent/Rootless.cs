@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Runtime.InteropServices;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Runtimes.Processes;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent;
 

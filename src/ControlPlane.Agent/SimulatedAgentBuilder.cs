@@ -5,7 +5,6 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Runtimes.Simulation;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent;
 

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Platform;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent;

@@ -1,5 +1,3 @@
-using ControlPlane.Platform;
-
 namespace ControlPlane.Agent;
 
 /// <summary>Keeps the host's other users out of the agent's directories that have tenants' data or names.</summary>

@@ -1,14 +1,9 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Applying;

@@ -1,11 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Clients;
-using ControlPlane.Client;
 
 namespace ControlPlane.Applying;
 

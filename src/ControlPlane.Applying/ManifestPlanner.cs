@@ -1,16 +1,10 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Applying;
 

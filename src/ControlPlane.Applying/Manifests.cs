@@ -1,10 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Applying;
 

@@ -1,10 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client;
 

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 
 namespace ControlPlane.Controllers.Runtime;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Client.Events;
 using Microsoft.Extensions.Logging;
 

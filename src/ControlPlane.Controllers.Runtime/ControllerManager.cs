@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Clients;
 using ControlPlane.Client.Events;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;

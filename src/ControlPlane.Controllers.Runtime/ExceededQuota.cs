@@ -1,7 +1,5 @@
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Runtime;
 

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Events;
 
 namespace ControlPlane.Controllers.Runtime;

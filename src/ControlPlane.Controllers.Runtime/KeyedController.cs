@@ -1,9 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Threading.Channels;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Client.WorkQueues;
 
 namespace ControlPlane.Controllers.Runtime;

@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Runtime;
 

@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Runtime;
 

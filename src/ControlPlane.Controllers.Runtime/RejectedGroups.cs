@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Control;
-using ControlPlane.Client;
 
 namespace ControlPlane.Controllers.Runtime;
 

@@ -2,7 +2,6 @@ using System.Text.Json;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 
 namespace ControlPlane.Controllers.Runtime;

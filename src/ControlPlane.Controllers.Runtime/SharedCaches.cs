@@ -1,6 +1,4 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 
 namespace ControlPlane.Controllers.Runtime;

@@ -1,6 +1,4 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Runtime;
 

@@ -11,7 +11,6 @@ using ControlPlane.Api.Kinds.ReplicationControllers;
 using ControlPlane.Api.Kinds.Roles;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.ClusterRoles;
 using ControlPlane.Controllers.CronJobs;
 using ControlPlane.Controllers.DaemonSets;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Clients;
 using ControlPlane.Controllers.Runtime;
 using Microsoft.Extensions.Logging;
 

@@ -1,5 +1,4 @@
 using System.Text;
-using ControlPlane.Api.Errors;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Live;
@@ -7,7 +6,6 @@ using ControlPlane.Dashboard.Login;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.Dashboard.Usage;
 using ControlPlane.Health.Objects;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;

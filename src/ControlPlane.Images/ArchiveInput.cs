@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using ControlPlane.Images.Layers;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Images;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using ControlPlane.Images.Layers;
-using ControlPlane.Platform;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Images;

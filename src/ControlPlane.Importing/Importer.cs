@@ -1,15 +1,11 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Importing.Compose;
 using ControlPlane.Importing.Schedulers;
 using ControlPlane.Importing.Sources;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Importing;
 

@@ -1,9 +1,8 @@
-using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 
 namespace ControlPlane.IngressProxy;

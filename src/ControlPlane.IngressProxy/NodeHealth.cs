@@ -3,9 +3,7 @@ using System.Net.Sockets;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Views;
-using ControlPlane.Client;
 using ControlPlane.IngressProxy.Upstreams;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.IngressProxy;

@@ -2,7 +2,6 @@ using System.Reflection;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Records;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Runtime.Plugins;
 
 namespace ControlPlane.Plugin;

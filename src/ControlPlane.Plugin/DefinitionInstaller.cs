@@ -1,11 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugin;

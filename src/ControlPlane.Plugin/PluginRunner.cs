@@ -1,9 +1,6 @@
 using System.Reflection;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Records;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Http;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Runtime.Plugins;

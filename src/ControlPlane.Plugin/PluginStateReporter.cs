@@ -1,6 +1,4 @@
 using System.Text.Json;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Runtime.Plugins;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Client.Http;
 using ControlPlane.Controllers.Runtime;
 using Microsoft.Extensions.Logging;

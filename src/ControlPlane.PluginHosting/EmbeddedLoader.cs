@@ -1,7 +1,6 @@
 using System.IO.Compression;
 using System.Reflection;
 using System.Runtime.InteropServices;
-using ControlPlane.Platform;
 
 namespace ControlPlane.PluginHosting;
 

@@ -3,12 +3,7 @@ using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 
 namespace ControlPlane.PluginHosting;
 

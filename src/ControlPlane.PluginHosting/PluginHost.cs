@@ -1,7 +1,6 @@
 using System.Threading.Channels;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
-using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using Microsoft.Extensions.Logging;

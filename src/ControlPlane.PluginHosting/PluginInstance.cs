@@ -1,12 +1,9 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ServiceAccounts;
-using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.PluginHosting;

@@ -1,9 +1,6 @@
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.PluginHosting;
 

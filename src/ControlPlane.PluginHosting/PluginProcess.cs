@@ -1,10 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 using ControlPlane.Plugin;
 using Microsoft.Extensions.Logging;
 

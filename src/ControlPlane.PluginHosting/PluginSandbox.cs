@@ -5,7 +5,6 @@ using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
-using ControlPlane.Platform;
 
 namespace ControlPlane.PluginHosting;
 

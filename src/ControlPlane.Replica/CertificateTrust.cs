@@ -1,5 +1,4 @@
 using System.Security.Cryptography.X509Certificates;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Replica;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Resources;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.Preemption;
 using ControlPlane.Scheduling.State;

@@ -1,6 +1,5 @@
 using System.Text;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Platform;
 
 namespace ControlPlane.TraceReplay;
 

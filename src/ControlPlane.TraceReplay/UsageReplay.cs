@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Scheduler.Prediction;
+using ControlPlane.Placement.Prediction;
 
 namespace ControlPlane.TraceReplay;
 

@@ -1,9 +1,8 @@
 using ControlPlane;
-using ControlPlane.Apps.Git;
-using ControlPlane.Cli;
+using ControlPlane.Cli.Git;
+using ControlPlane.Cli.Hosting;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Client.Http;
-using ControlPlane.Hosting;
-using ControlPlane.Platform;
 
 // Plug-ins and the trace exporter create their own HTTP handlers, which need .NET's store of system roots (ADR 198).
 var hasForeignHandlers = args is ["plugin", "run", ..]

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;

@@ -1,14 +1,11 @@
-extern alias binary;
-
 using System.Net;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Cli.Hosting;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Harness;
 using Microsoft.Extensions.Logging.Abstractions;
-using AgentConnector = binary::ControlPlane.Hosting.AgentConnector;
-using NodeCredentials = binary::ControlPlane.Hosting.NodeCredentials;
 
 namespace ControlPlane.Benchmarks.Fleets;
 

@@ -1,10 +1,8 @@
 using System.Globalization;
 using System.IO.Compression;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 

@@ -1,10 +1,8 @@
 using System.Net;
 using System.Text;
 using BenchmarkDotNet.Attributes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Replica;
 

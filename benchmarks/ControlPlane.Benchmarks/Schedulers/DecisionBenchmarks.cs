@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
 using BenchmarkDotNet.Attributes;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Constraints;
-using ControlPlane.Scheduler.Packing;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Constraints;
+using ControlPlane.Placement.Packing;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 

@@ -1,6 +1,6 @@
 using BenchmarkDotNet.Attributes;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Kernels;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Kernels;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 

@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using BenchmarkDotNet.Attributes;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Constraints;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Constraints;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 

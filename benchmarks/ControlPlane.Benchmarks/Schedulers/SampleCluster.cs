@@ -2,7 +2,6 @@ using System.Text;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Benchmarks.Schedulers;

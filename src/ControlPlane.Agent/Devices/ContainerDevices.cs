@@ -1,6 +1,6 @@
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Agent.Devices;
 

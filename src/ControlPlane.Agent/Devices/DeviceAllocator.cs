@@ -1,8 +1,7 @@
 using System.Collections.Concurrent;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Platform;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 using Google.Protobuf;
 using Grpc.Core;
 

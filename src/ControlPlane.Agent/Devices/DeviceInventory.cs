@@ -3,8 +3,6 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
-using ControlPlane.Api.Documents;
-using ControlPlane.Platform;
 using Grpc.Core;
 
 namespace ControlPlane.Agent.Devices;

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Agent.Devices;
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.History;

@@ -2,8 +2,6 @@ using System.Collections.Concurrent;
 using System.Text.Json;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
-using ControlPlane.Api.Clients;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.History;
 

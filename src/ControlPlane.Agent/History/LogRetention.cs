@@ -1,15 +1,11 @@
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Selectors;
 using ControlPlane.Client.Informers;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.History;
 

@@ -1,6 +1,5 @@
 using System.Text;
 using ControlPlane.Agent.Logs;
-using ControlPlane.Api.Clients;
 
 namespace ControlPlane.Agent.History;
 

@@ -3,9 +3,6 @@ using System.Text;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Platform;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.History;

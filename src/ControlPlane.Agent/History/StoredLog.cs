@@ -1,5 +1,4 @@
 using System.Text.Json.Serialization;
-using ControlPlane.Api.Clients;
 
 namespace ControlPlane.Agent.History;
 

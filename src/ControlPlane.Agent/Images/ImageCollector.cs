@@ -1,5 +1,4 @@
 using ControlPlane.Agent.Lifecycle;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Images;

@@ -7,7 +7,6 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Images;
 using ControlPlane.Images.Layers;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Images;
 

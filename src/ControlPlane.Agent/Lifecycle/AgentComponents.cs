@@ -1,5 +1,4 @@
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Lifecycle;
 

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Linux;

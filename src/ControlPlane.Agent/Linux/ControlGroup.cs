@@ -1,5 +1,4 @@
 using System.Globalization;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Linux;
 

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 using Grpc.Net.Client;
 
 namespace ControlPlane.Agent.Linux;

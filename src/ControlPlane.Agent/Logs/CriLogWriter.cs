@@ -4,8 +4,6 @@ using System.IO.Compression;
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using System.Text;
-using ControlPlane.Api.Documents;
-using ControlPlane.Platform;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Logs;

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
 using System.Text.Unicode;
-using ControlPlane.Api.Clients;
 
 namespace ControlPlane.Agent.Logs;
 

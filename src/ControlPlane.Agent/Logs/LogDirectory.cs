@@ -1,6 +1,5 @@
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Logs;

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Agent.Logs;
 

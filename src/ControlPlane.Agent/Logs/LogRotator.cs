@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Logs;
 

@@ -2,15 +2,10 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Networking.Floating;
 using ControlPlane.Agent.Networking.State;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Client.Informers;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;

@@ -17,7 +17,6 @@ using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Client;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;

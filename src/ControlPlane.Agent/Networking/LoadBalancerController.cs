@@ -2,13 +2,10 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.Services;
 using ControlPlane.Agent.Networking.State;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 

@@ -7,7 +7,6 @@ using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.Policies;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Networking.Tunnel;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking;
 

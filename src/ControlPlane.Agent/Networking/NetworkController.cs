@@ -4,16 +4,13 @@ using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Policies;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Networking.Tunnel;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Client;
 using ControlPlane.Client.Events;
 using ControlPlane.Client.Informers;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking;

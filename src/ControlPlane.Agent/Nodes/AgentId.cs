@@ -1,5 +1,3 @@
-using ControlPlane.Platform;
-
 namespace ControlPlane.Agent.Nodes;
 
 /// <summary>Generated once per data directory, so that the agent keeps its identity across restarts.</summary>

@@ -1,11 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Nodes;
 

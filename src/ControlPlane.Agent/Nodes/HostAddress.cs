@@ -1,6 +1,5 @@
 using System.Net;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Nodes;
 

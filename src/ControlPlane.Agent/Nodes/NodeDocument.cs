@@ -1,8 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Nodes;
 

@@ -1,8 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumes;
-using ControlPlane.Client;
 using ControlPlane.Client.Http;
 
 namespace ControlPlane.Agent.Nodes;

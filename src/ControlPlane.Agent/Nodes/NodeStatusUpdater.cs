@@ -1,18 +1,12 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Lifecycle;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Api.Wire;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Nodes;

@@ -1,9 +1,6 @@
 using System.Threading.Channels;
 using ControlPlane.Agent.Lifecycle;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Nodes;
 

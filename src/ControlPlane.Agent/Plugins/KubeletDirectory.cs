@@ -1,6 +1,5 @@
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Plugins;
 

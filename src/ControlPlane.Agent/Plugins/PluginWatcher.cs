@@ -1,7 +1,6 @@
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Platform;
 using Grpc.Core;
 
 namespace ControlPlane.Agent.Plugins;

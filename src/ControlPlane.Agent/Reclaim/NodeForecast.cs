@@ -1,6 +1,6 @@
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Prediction;
+using ControlPlane.Placement.Prediction;
 
 namespace ControlPlane.Agent.Reclaim;
 

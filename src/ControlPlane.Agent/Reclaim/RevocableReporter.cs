@@ -1,10 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Lifecycle;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Reclaim;

@@ -1,6 +1,5 @@
 using System.Text;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Quantities;
 using Microsoft.Win32.SafeHandles;

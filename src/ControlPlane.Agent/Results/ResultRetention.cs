@@ -2,12 +2,10 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Devices;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Results;
 

@@ -4,7 +4,6 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Results;
 

@@ -6,9 +6,7 @@ using System.Text.Json;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
-using ControlPlane.Client;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Streams;

@@ -3,12 +3,9 @@ using System.Net.WebSockets;
 using System.Threading.Channels;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Usage;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Streams;
 

@@ -4,7 +4,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Streams;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods.Environments;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Agent.Streams;
 

@@ -2,7 +2,6 @@ using System.Text.Json;
 using ControlPlane.Agent.History;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 

@@ -7,8 +7,6 @@ using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Transfers;
 using ControlPlane.Api.Wire;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Streams;
 

@@ -1,6 +1,5 @@
 using System.Net.WebSockets;
 using ControlPlane.Agent.Usage;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Http;
 using Microsoft.Extensions.Logging;

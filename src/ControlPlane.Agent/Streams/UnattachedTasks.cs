@@ -3,7 +3,6 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Streams;
 

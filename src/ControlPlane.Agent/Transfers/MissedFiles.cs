@@ -1,6 +1,5 @@
 using System.Text;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Api.Documents;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Transfers;

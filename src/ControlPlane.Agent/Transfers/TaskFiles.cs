@@ -9,14 +9,11 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Results;
 using ControlPlane.Agent.Volumes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Http;
 using ControlPlane.Images.Layers;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Transfers;
 

@@ -6,13 +6,11 @@ using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Results;
 using ControlPlane.Agent.Volumes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.Images.Layers;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Transfers;
 

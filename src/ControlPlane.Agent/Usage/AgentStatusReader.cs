@@ -1,9 +1,7 @@
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Networking;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Usage;
 

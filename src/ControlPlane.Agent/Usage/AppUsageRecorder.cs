@@ -1,6 +1,5 @@
 using ControlPlane.Agent.History;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 

@@ -1,5 +1,4 @@
 using ControlPlane.Agent.Lifecycle;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Usage;
 

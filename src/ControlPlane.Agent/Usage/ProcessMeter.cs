@@ -2,7 +2,6 @@ using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Usage;
 

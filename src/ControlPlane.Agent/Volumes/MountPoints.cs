@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Volumes;
 

@@ -1,7 +1,6 @@
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Volumes;
 

@@ -2,13 +2,8 @@ using System.Text.Json.Nodes;
 using System.Threading.Channels;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PersistentVolumes;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Client.Informers;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Volumes;

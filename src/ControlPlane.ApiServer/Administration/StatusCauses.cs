@@ -1,5 +1,3 @@
-using ControlPlane.Api.Errors;
-
 namespace ControlPlane.ApiServer.Administration;
 
 /// <summary>Codes for errors that Kubernetes tells apart only by message. Sent in <c>details.causes</c>.</summary>

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.ApiServer.Admission;
 
 internal enum AdmissionOperation

@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;

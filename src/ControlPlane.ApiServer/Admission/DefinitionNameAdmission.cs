@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.ApiServer.Storage;
 

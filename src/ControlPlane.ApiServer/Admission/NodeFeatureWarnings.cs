@@ -1,8 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.RuntimeClasses;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
 

@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;

@@ -1,7 +1,5 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.ReplicaSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 

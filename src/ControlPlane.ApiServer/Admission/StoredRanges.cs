@@ -1,7 +1,5 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
 

@@ -1,8 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Store.States;
 

@@ -4,7 +4,6 @@ using System.Net.WebSockets;
 using System.Text.Json;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Agents;
 

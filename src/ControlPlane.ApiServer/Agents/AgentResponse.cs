@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Agents;

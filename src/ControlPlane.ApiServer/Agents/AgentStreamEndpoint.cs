@@ -1,10 +1,8 @@
 using System.Net.WebSockets;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Agents;

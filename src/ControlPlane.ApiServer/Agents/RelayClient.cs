@@ -1,9 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.WebSockets;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authorization;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Agents;
 

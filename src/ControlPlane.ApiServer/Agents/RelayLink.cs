@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Threading.Channels;
 using ControlPlane.Api.Wire;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Agents;
 

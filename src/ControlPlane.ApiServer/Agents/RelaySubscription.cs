@@ -1,8 +1,6 @@
 using System.Net.Security;
 using System.Net.WebSockets;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Agents;

@@ -1,7 +1,6 @@
 using System.Net.WebSockets;
 using System.Text.Json;
 using ControlPlane.Api.Wire;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Agents;
 

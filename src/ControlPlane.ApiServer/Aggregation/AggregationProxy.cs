@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Http;

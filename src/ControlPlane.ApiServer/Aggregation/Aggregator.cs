@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Pki;

@@ -1,9 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Discovery;

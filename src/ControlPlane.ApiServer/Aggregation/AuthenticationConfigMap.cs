@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pipeline;

@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Administration;
@@ -9,7 +7,6 @@ using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.ApiServer.Storage;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
 

@@ -1,6 +1,5 @@
 using System.Net.Http.Headers;
 using System.Text;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Aggregation;

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Kinds.ServiceAccounts;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Authentication;
 

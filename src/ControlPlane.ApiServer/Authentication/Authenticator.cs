@@ -2,7 +2,6 @@ using System.Buffers.Text;
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Text;
-using ControlPlane.Api.Errors;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Authentication;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Transport;
 using Microsoft.AspNetCore.Http;
 

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Authentication;

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.ApiServer.Authorization;
 
 /// <summary>The attributes of a request that the authorizer evaluates.</summary>

@@ -1,7 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Authorization;

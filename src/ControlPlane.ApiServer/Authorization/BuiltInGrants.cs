@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Roles;
 using ControlPlane.ApiServer.Authentication;
 

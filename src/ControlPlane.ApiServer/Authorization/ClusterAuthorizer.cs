@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Roles;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;

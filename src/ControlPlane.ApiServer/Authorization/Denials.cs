@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Authorization;

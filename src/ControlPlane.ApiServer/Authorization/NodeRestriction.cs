@@ -1,10 +1,7 @@
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Storage;

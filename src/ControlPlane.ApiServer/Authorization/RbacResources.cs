@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Authorization;
 

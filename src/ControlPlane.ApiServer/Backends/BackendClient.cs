@@ -1,7 +1,6 @@
 using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Text;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Backends;
 

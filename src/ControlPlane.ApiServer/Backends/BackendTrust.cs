@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.ApiServer.Backends.Certificates;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Backends;
 

@@ -1,6 +1,4 @@
 using System.Collections.Concurrent;
-using ControlPlane.Api.Resources;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Backends;
 

@@ -1,8 +1,5 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Storage;

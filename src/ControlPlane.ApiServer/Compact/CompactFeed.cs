@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Replica;
 

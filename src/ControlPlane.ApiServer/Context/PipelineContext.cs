@@ -1,6 +1,4 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Definitions;

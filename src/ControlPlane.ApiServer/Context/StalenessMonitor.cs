@@ -1,5 +1,3 @@
-using ControlPlane.Api.Errors;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Store;
 using Microsoft.Extensions.Logging;

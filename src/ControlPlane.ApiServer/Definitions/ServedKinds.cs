@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
 using ControlPlane.Store;

@@ -2,8 +2,6 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Resources;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Discovery;
 

@@ -4,9 +4,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.OpenApi;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Http;
 using Microsoft.AspNetCore.Http;
 

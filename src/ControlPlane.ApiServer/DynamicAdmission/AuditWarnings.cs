@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Admission.PodSecurity;

@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Expressions;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Selectors;
 
 namespace ControlPlane.ApiServer.DynamicAdmission;

@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;

@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Selectors;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;

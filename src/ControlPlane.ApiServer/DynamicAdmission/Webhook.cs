@@ -1,9 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Expressions;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
 
 namespace ControlPlane.ApiServer.DynamicAdmission;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using Microsoft.AspNetCore.Http;

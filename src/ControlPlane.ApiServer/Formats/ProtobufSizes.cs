@@ -1,4 +1,3 @@
-using ControlPlane.Api.Resources;
 using ControlPlane.Store;
 
 namespace ControlPlane.ApiServer.Formats;

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Auditing;

@@ -1,9 +1,7 @@
 using System.Net;
 using System.Net.Security;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;

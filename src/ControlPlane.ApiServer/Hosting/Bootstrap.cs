@@ -1,14 +1,11 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PriorityClasses;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StorageClasses;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Admission;

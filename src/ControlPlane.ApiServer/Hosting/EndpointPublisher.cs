@@ -1,12 +1,9 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Writes;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Hosting;

@@ -4,7 +4,6 @@ using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Transport;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;

@@ -3,7 +3,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Hosting;

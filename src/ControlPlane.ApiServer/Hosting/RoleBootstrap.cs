@@ -1,5 +1,3 @@
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;

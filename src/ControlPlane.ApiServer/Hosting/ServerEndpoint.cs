@@ -1,7 +1,5 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;

@@ -1,5 +1,4 @@
 using System.Buffers;
-using ControlPlane.Api.Clients;
 using ControlPlane.ApiServer.Compact;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Watches;

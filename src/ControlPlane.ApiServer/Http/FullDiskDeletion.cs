@@ -1,6 +1,5 @@
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Context;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Http;
 

@@ -1,7 +1,4 @@
 using System.Buffers;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.ApiServer.Authorization;
 using Microsoft.AspNetCore.Http;

@@ -1,5 +1,4 @@
 using System.Globalization;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Formats;
 using Microsoft.AspNetCore.Http;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.ApiServer.Authorization;
 using Microsoft.AspNetCore.Http;

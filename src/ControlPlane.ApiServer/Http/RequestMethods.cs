@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.ApiServer.Http;
 
 /// <summary>The resource addressed by a path under <c>/api</c> or <c>/apis</c>.</summary>

@@ -1,6 +1,4 @@
 using System.Text.Json;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authorization;
 using Microsoft.AspNetCore.Http;

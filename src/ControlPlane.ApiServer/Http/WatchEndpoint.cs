@@ -1,7 +1,5 @@
 using System.IO.Pipelines;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Formats;

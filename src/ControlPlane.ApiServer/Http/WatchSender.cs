@@ -1,5 +1,4 @@
 using System.IO.Pipelines;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Watches;
 
 namespace ControlPlane.ApiServer.Http;

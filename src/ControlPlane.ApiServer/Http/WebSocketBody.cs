@@ -3,9 +3,7 @@ using System.Buffers.Binary;
 using System.IO.Pipelines;
 using System.Net.WebSockets;
 using System.Text;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 

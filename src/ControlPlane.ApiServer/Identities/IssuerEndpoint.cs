@@ -1,7 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Http;

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.ApiServer.Images;
 

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Images;
 

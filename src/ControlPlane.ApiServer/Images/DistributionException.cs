@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 
 namespace ControlPlane.ApiServer.Images;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.ApiServer.Clients;
@@ -6,7 +5,6 @@ using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Telemetry;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
 using ControlPlane.Store.States;

@@ -1,5 +1,4 @@
 using System.Net.Security;
-using ControlPlane.Platform;
 
 namespace ControlPlane.ApiServer.Images;
 

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Store.States;
 using Microsoft.AspNetCore.Http;

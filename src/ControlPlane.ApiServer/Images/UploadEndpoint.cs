@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Errors;
-
 namespace ControlPlane.ApiServer.Limits;
 
 /// <summary>

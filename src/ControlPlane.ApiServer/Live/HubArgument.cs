@@ -2,8 +2,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Live;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.Replica;

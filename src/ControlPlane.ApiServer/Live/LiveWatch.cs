@@ -1,7 +1,4 @@
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Http;

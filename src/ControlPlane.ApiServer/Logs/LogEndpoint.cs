@@ -1,9 +1,6 @@
 using System.IO.Pipelines;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Http;

@@ -1,7 +1,5 @@
 using System.Net.WebSockets;
 using System.Text.Json;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Agents;
 

@@ -1,7 +1,5 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using Microsoft.Extensions.Logging;
 using Microsoft.IdentityModel.Tokens;
 

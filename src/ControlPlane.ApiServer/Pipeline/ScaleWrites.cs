@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Writes;
 
 namespace ControlPlane.ApiServer.Pipeline;

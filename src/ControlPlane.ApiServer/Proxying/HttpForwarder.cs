@@ -2,9 +2,7 @@ using System.Collections.Frozen;
 using System.IO.Compression;
 using System.Net;
 using System.Net.Http.Headers;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Authentication;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 

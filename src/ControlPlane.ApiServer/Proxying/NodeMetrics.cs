@@ -1,5 +1,4 @@
 using System.Diagnostics.Metrics;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Telemetry;
 using Microsoft.AspNetCore.Http;

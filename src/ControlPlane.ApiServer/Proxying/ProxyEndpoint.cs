@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Sessions;
 using Microsoft.AspNetCore.Http;

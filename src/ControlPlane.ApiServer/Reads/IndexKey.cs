@@ -1,6 +1,4 @@
 using System.Text;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Reads;
 

@@ -1,6 +1,4 @@
 using System.Text;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Storage;

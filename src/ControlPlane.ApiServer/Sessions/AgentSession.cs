@@ -1,7 +1,5 @@
 using System.Net.WebSockets;
 using System.Text.Json;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Sessions;

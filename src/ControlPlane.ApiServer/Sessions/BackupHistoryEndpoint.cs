@@ -1,5 +1,4 @@
 using System.Text.Json;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Http;

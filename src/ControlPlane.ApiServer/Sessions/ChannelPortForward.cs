@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using System.Net.WebSockets;
 using System.Text;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Sessions;

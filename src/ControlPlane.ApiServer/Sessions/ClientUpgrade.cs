@@ -1,5 +1,4 @@
 using System.Net.WebSockets;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Spdy;
 using Microsoft.AspNetCore.Http;

@@ -1,8 +1,5 @@
 using System.Collections.Immutable;
 using System.Net.WebSockets;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Logs;

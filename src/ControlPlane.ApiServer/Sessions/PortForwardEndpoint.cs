@@ -1,6 +1,4 @@
 using System.Text;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Spdy;
 using Microsoft.AspNetCore.Http;
 

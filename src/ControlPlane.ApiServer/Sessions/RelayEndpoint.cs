@@ -1,11 +1,9 @@
 using System.Net.WebSockets;
 using System.Text.Json;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Http;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
 

@@ -1,6 +1,5 @@
 using System.Net.WebSockets;
 using System.Text;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Sessions;

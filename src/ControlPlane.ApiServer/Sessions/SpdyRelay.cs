@@ -1,6 +1,4 @@
 using System.Net.WebSockets;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Spdy;
 

@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Events;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Storage;
 

@@ -2,10 +2,8 @@ using System.Buffers.Text;
 using System.IO.Compression;
 using System.Runtime.CompilerServices;
 using System.Text;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Store;
 using ControlPlane.Store.States;
 

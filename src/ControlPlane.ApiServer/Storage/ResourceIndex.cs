@@ -1,4 +1,3 @@
-using ControlPlane.Api.Resources;
 using ControlPlane.Store;
 using ControlPlane.Store.States;
 using ControlPlane.Store.Watches;

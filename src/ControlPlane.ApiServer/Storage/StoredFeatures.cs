@@ -1,4 +1,5 @@
 using System.Text.Json;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Store.States;
 

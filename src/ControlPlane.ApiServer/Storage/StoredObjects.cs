@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.Store;
 using ControlPlane.Store.States;
 

@@ -1,9 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
-using ControlPlane.Api.Resources;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Storage;

@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Storage;
 

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Selectors;
 using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Storage;

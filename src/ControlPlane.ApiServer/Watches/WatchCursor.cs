@@ -1,6 +1,4 @@
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
 using ControlPlane.Store;

@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
 using ControlPlane.Store;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.Store.States;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Writes;

@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.FieldManagement;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Writes;

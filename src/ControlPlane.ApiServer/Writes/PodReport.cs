@@ -1,10 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Text.Json;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Authentication;

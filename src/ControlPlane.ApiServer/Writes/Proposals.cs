@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.Replica;
 using ControlPlane.Store.Commands;

@@ -1,8 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.ApiServer.Writes;

@@ -1,11 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.FieldManagement;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Storage;

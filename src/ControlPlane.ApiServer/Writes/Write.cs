@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Conversion;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Telemetry;

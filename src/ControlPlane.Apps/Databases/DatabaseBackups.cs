@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Apps.Following;
 using ControlPlane.Databases.Objects;
 

@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Databases;
 

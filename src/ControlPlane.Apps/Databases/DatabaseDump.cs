@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.RegularExpressions;
 using ControlPlane.Databases.Engines;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Databases;
 

@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.RegularExpressions;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Databases;
 

@@ -1,11 +1,8 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Following;
 

@@ -1,6 +1,5 @@
 using ControlPlane.Apps.Releases;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Following;
 

@@ -1,11 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 
 namespace ControlPlane.Apps.Locking;
 

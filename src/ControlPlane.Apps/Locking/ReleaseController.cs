@@ -1,6 +1,4 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Leases;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 

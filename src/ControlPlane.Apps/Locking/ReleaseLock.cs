@@ -1,8 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Resources;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Databases.Planning;
 

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Rules;
@@ -10,7 +9,6 @@ using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 

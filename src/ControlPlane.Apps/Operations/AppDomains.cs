@@ -1,12 +1,9 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 

@@ -1,9 +1,6 @@
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Cli.Follow;
+using ControlPlane.Cli.Runtime.Follow;
 
 namespace ControlPlane.Apps.Operations;
 

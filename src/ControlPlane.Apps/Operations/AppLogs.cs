@@ -1,14 +1,11 @@
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
-using ControlPlane.Cli.Follow;
+using ControlPlane.Cli.Runtime.Follow;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 

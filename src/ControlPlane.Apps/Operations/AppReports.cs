@@ -1,18 +1,15 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Client.Http;
 using ControlPlane.Health.Objects;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 

@@ -1,14 +1,12 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Cli;
-using ControlPlane.Platform;
+using ControlPlane.Cli.Runtime;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Apps.Operations;

@@ -1,17 +1,13 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Cli.Follow;
-using ControlPlane.Client;
+using ControlPlane.Cli.Runtime.Follow;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 

@@ -3,7 +3,6 @@ using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Databases.Engines;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 

@@ -1,9 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
@@ -13,10 +10,8 @@ using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Client;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 

@@ -1,16 +1,13 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
-using ControlPlane.Cli;
-using ControlPlane.Cli.Follow;
-using ControlPlane.Client;
+using ControlPlane.Cli.Runtime;
+using ControlPlane.Cli.Runtime.Follow;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Operations;
 

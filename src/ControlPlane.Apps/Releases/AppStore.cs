@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
@@ -11,10 +9,7 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Releases;
 

@@ -1,9 +1,6 @@
-using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Locking;
-using ControlPlane.Client;
 
 namespace ControlPlane.Apps.Releases;
 

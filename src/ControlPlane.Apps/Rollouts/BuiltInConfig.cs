@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Versions;
 
 namespace ControlPlane.Apps.Rollouts;

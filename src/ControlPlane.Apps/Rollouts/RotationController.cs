@@ -1,16 +1,12 @@
 using System.Collections.Concurrent;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
-using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Rollouts;
 

@@ -1,13 +1,10 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Client;
 using ControlPlane.Health.Surveys;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Rollouts;
 

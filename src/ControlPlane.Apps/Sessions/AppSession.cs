@@ -1,11 +1,10 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
 

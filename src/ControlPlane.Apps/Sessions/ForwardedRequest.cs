@@ -1,10 +1,9 @@
 using System.Net.WebSockets;
 using System.Text;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Following;
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Client.Http;
 
 namespace ControlPlane.Apps.Sessions;

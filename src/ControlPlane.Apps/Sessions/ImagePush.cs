@@ -1,11 +1,9 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
 using ControlPlane.Images.Registries;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Sessions;
 

@@ -1,14 +1,10 @@
 using System.Net.WebSockets;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Cli;
-using ControlPlane.Client;
-using ControlPlane.Platform;
+using ControlPlane.Cli.Runtime;
 
 namespace ControlPlane.Apps.Sessions;
 

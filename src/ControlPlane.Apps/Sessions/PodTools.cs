@@ -4,7 +4,6 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Following;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Sessions;
 

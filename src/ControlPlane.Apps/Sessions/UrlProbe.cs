@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Sessions;
 

@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Settings;
 

@@ -1,5 +1,4 @@
 using ControlPlane.Client.Yaml;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Settings;
 

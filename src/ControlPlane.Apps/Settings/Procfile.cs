@@ -1,6 +1,4 @@
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Settings;
 

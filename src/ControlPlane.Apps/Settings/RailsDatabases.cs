@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Databases.Engines;
 
 namespace ControlPlane.Apps.Settings;

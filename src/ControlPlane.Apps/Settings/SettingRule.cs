@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schedules;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Settings;
 

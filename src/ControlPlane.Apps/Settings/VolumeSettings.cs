@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Schemas;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Settings;
 

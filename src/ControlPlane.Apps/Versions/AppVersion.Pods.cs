@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Apps.Settings;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Apps.Versions;
 

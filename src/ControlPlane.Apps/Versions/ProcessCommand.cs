@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Apps.Versions;
 

@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Text;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Client.Configuration;
 

@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Client.Configuration;
 

@@ -1,11 +1,7 @@
 using System.Text.Json.Nodes;
 using System.Threading.Channels;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Events;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using Microsoft.Extensions.Logging;
 

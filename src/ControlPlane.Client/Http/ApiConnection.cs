@@ -4,11 +4,9 @@ using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Client.Http;
 

@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text.Json;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Http;
 

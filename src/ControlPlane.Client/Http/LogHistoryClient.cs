@@ -1,6 +1,4 @@
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Client.Http;
 

@@ -1,5 +1,4 @@
 using System.Net;
-using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Client.Http;
 

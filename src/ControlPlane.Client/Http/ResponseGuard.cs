@@ -1,7 +1,6 @@
 using System.Net;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Client.Http;
 

@@ -1,5 +1,4 @@
 using System.Net.WebSockets;
-using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Client.Http;
 

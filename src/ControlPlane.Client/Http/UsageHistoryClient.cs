@@ -1,5 +1,4 @@
 using System.Text.Json;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Client.Http;

@@ -1,8 +1,5 @@
 using System.Buffers;
 using System.Text.Json;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Http;
 

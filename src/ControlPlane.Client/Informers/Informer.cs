@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Http;
 
 namespace ControlPlane.Client.Informers;

@@ -1,7 +1,6 @@
 using System.Threading.Channels;
-using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Selectors;
 
 namespace ControlPlane.Client.Informers;

@@ -1,7 +1,3 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.Client.Informers;
 
 /// <summary>

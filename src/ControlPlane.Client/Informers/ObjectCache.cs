@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Resources;
 using IndexBucket = System.Collections.Immutable.ImmutableSortedDictionary<
     ControlPlane.Api.Control.ObjectName, ControlPlane.Api.Resources.ResourceObject>;
 using ObjectsByName =

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Client.Logging;

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Sizing;
 

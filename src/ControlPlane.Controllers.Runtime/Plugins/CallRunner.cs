@@ -1,11 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 
 namespace ControlPlane.Controllers.Runtime.Plugins;
 

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Text.Json;
 using ControlPlane.Api.Control;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Controllers.Runtime.Plugins;

@@ -1,12 +1,7 @@
 using System.Collections.Concurrent;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Controllers.Runtime.Plugins;

@@ -1,7 +1,6 @@
 using System.Collections.Frozen;
 using System.Security.Cryptography;
 using System.Text;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Runtime.Plugins;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Runtime.Plugins;
 

@@ -1,11 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
-using ControlPlane.Client;
 
 namespace ControlPlane.Controllers.Runtime.Plugins;
 

@@ -4,9 +4,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Controllers.Acme;
 

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Ingresses;
@@ -9,12 +8,10 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Ingresses;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Controllers.Acme;
 

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;

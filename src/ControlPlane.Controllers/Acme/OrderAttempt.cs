@@ -1,11 +1,7 @@
 using System.Buffers.Text;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Controllers.Acme;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
 
 namespace ControlPlane.Controllers.Acme;

@@ -1,7 +1,5 @@
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CronJobs;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.CronJobs;
 

@@ -1,11 +1,9 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Jobs;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Ownership;

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.CronJobs;
 

@@ -1,7 +1,6 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.CronJobs;
 

@@ -6,8 +6,8 @@ using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Ownership;
 using ControlPlane.Controllers.Pods;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Constraints;
 using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Controllers.DaemonSets;

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 

@@ -1,11 +1,8 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
-using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 

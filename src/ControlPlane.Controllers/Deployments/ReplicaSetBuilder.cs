@@ -2,7 +2,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.ReplicaSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Deployments;

@@ -1,6 +1,4 @@
 using System.Collections.Concurrent;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Runtime;

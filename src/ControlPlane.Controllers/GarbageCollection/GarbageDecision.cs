@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.GarbageCollection;

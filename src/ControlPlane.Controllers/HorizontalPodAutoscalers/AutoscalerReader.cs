@@ -1,9 +1,5 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Scaling;
 
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;

@@ -8,7 +8,6 @@ using ControlPlane.Api.Wire;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Leases;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Controllers.Nodes;
 

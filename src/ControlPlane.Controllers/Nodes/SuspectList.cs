@@ -1,11 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Leases;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
-using ControlPlane.Client;
 
 namespace ControlPlane.Controllers.Nodes;
 

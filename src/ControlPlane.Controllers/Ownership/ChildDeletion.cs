@@ -1,5 +1,4 @@
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Ownership;
 

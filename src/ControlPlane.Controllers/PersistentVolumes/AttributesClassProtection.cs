@@ -1,10 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 

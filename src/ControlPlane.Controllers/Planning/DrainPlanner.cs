@@ -1,10 +1,7 @@
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Controllers.Planning;

@@ -1,7 +1,5 @@
 using System.Text;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Planning;
 

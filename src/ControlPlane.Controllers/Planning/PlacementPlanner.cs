@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -9,7 +7,6 @@ using ControlPlane.Api.Kinds.PodDisruptionBudgets;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Api.Resources;
 using ControlPlane.Scheduling;
 using ControlPlane.Scheduling.Constraints;
 using ControlPlane.Scheduling.State;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Runtime;
 

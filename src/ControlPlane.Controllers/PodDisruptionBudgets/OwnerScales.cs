@@ -1,8 +1,5 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Scaling;
 
 namespace ControlPlane.Controllers.PodDisruptionBudgets;

@@ -1,11 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
-using ControlPlane.Client;
 using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Ownership;
 using ControlPlane.Controllers.Pods;

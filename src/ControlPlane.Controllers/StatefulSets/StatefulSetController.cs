@@ -3,7 +3,6 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Controllers.StatefulSets;
 

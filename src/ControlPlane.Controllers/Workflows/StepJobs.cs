@@ -2,10 +2,8 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Workflows;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
 

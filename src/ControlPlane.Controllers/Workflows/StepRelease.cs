@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Workflows;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Workflows;

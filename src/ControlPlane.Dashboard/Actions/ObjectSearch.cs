@@ -1,6 +1,5 @@
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Objects;
 using ControlPlane.Health.Objects;
 

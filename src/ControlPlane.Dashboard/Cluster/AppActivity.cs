@@ -1,11 +1,7 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 
 namespace ControlPlane.Dashboard.Cluster;
 

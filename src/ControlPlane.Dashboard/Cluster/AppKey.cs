@@ -1,6 +1,6 @@
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Cluster;

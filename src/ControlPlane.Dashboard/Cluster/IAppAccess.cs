@@ -1,6 +1,3 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.Dashboard.Cluster;
 
 /// <summary>Reads and operates the apps of <c>controlplane deploy</c>, as one user.</summary>

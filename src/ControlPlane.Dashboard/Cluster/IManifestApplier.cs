@@ -1,6 +1,3 @@
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.Dashboard.Cluster;
 
 /// <summary>Applies manifests like <c>controlplane apply</c>, with one user's permissions.</summary>

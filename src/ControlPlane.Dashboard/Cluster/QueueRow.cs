@@ -1,8 +1,6 @@
 using System.Globalization;
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Cluster;

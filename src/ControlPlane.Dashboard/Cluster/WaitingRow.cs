@@ -1,7 +1,5 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Api.Resources;
-using ControlPlane.Health.Jobs;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Cluster;

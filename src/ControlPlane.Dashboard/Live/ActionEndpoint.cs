@@ -1,6 +1,4 @@
 using System.Text.Json;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using Microsoft.AspNetCore.Http;

@@ -1,9 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Actions;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Health.Objects;

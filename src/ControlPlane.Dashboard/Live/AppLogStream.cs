@@ -1,7 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Dashboard.Pages;
 
 namespace ControlPlane.Dashboard.Live;

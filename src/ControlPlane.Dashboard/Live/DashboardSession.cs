@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Login;
 using Microsoft.AspNetCore.Http;

@@ -1,8 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Live;
 

@@ -1,7 +1,4 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.QueueUsages;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.Dashboard.Usage;

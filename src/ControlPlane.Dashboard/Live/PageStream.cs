@@ -1,7 +1,6 @@
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;
 using ControlPlane.Health.Objects;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Dashboard.Live;
 

@@ -1,8 +1,6 @@
 using System.Net.WebSockets;
 using System.Text;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;

@@ -1,6 +1,5 @@
 using System.IO.Compression;
 using System.Text;
-using ControlPlane.Api.Errors;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Login;
 using ControlPlane.Dashboard.Pages;

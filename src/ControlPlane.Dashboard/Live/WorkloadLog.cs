@@ -1,9 +1,6 @@
 using System.Text;
 using System.Text.Json;
 using System.Threading.Channels;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Pages;

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Kinds.Jobs;
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Objects;

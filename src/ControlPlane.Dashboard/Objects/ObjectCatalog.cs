@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Health.Objects;
 

@@ -1,8 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Objects;
 

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.QueueUsages;
-using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Objects;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;

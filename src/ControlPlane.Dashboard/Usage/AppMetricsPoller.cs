@@ -1,5 +1,3 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Dashboard.Cluster;
 
 namespace ControlPlane.Dashboard.Usage;

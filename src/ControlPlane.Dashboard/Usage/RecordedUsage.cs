@@ -1,11 +1,8 @@
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Sizing;
 using ControlPlane.Health.Objects;

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Dashboard.Usage;

@@ -1,15 +1,10 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Health.Objects;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Dashboard.Usage;
 

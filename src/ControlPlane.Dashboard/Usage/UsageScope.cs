@@ -1,9 +1,7 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Sizing;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Health.Objects;

@@ -1,14 +1,13 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Databases.Engines;
 
 namespace ControlPlane.Databases.Objects;

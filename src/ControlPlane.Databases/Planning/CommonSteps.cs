@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Databases.Engines;
 using static ControlPlane.Databases.Planning.DatabaseStep;

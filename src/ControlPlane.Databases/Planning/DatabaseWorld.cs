@@ -1,8 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
-using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;

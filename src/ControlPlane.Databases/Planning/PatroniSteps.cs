@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Databases.Objects;
 using static ControlPlane.Databases.Planning.CommonSteps;
 using static ControlPlane.Databases.Planning.DatabaseStep;

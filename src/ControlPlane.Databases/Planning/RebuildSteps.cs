@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.StatefulSets;

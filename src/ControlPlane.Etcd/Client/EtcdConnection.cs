@@ -1,6 +1,5 @@
 using System.Net.Security;
 using ControlPlane.Etcd.Protocol;
-using ControlPlane.Platform;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Grpc.Net.Client;

@@ -3,7 +3,6 @@ using ControlPlane.Etcd.Leases;
 using ControlPlane.Etcd.Services;
 using ControlPlane.Etcd.Stores;
 using ControlPlane.Etcd.Watches;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Builder;

@@ -1,5 +1,4 @@
 using ControlPlane.Etcd.Errors;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Grpc.Core;
 

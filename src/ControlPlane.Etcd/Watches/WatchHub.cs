@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Store;
 using ControlPlane.Store.States;

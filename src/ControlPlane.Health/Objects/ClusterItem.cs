@@ -1,5 +1,4 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Health.Objects;
 

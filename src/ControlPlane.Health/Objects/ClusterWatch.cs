@@ -1,17 +1,12 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Diagnostics;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Health.Problems;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Health.Objects;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text.Json;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Health.Objects;
 

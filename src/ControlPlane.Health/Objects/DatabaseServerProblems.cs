@@ -1,5 +1,5 @@
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.DatabaseServers;
-using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Views;
 using ControlPlane.Health.Problems;
 

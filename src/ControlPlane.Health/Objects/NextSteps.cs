@@ -1,5 +1,3 @@
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.Health.Objects;
 
 /// <summary>Builds the commands that problems advise.</summary>

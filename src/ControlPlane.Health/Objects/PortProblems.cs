@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Health.Problems;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Health.Problems;
 

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.Health.Objects;
 
 /// <summary>An API permission that a viewer needs for a problem, a page or an action.</summary>

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.DatabaseServers;
@@ -21,7 +20,6 @@ using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Health.Objects;
 

@@ -1,6 +1,4 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Health.Problems;
 

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.Health.Problems;
 
 /// <summary>The ID of an object's problem: <c>NAMESPACE/RESOURCE/NAME[/CLASS]</c>. It is stored, so keep it.</summary>

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CronJobs;
 
 namespace ControlPlane.Health.Surveys;

@@ -1,6 +1,3 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-
 namespace ControlPlane.Health.Surveys;
 
 /// <summary>Names the CI credentials that are tokens of a shared ServiceAccount (ADR 215).</summary>

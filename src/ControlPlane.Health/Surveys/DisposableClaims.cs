@@ -1,5 +1,3 @@
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.Health.Surveys;
 
 /// <summary>Recognizes the claims whose data needs no backup.</summary>

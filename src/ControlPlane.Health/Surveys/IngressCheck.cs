@@ -1,7 +1,5 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Client;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Health.Surveys;

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Errors;
-
 namespace ControlPlane.Health.Surveys;
 
 /// <summary>Reads API objects for a check. That needs a quorum, and a failure must not hide other checks.</summary>

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Health.Surveys;

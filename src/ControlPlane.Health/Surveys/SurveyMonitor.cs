@@ -1,8 +1,6 @@
 using System.Threading.Channels;
-using ControlPlane.Api.Errors;
 using ControlPlane.Client.Http;
 using ControlPlane.Health.Problems;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Health.Surveys;
 

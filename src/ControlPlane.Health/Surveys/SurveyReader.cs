@@ -1,9 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CronJobs;
-using ControlPlane.Client;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 

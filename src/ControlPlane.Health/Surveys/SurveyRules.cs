@@ -1,5 +1,4 @@
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Surveys;

@@ -1,7 +1,6 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using ControlPlane.Images.Layers;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Publishing;
 

@@ -1,10 +1,8 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Images.Registries;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Publishing;
 

@@ -2,8 +2,6 @@ using System.Collections.Immutable;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Publishing;
 

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Registries;
 

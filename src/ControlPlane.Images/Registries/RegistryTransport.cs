@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Security.Authentication;
 using ControlPlane.Api.Kinds.ImageTags;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Registries;
 

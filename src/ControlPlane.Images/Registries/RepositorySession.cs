@@ -5,7 +5,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Images.Registries;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
 using static ControlPlane.Importing.Pods.ManifestParts;

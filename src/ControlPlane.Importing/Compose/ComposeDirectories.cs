@@ -1,5 +1,4 @@
 using ControlPlane.Importing.Sources;
-using ControlPlane.Platform;
 using static ControlPlane.Importing.Pods.ManifestParts;
 
 namespace ControlPlane.Importing.Compose;

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
 using static ControlPlane.Importing.Pods.ManifestParts;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Importing.Pods;

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;

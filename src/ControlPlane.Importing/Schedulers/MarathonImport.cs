@@ -1,8 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
-using ControlPlane.Platform;
 using static ControlPlane.Importing.Pods.ManifestParts;
 
 namespace ControlPlane.Importing.Schedulers;

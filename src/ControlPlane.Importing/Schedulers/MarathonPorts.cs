@@ -1,6 +1,5 @@
 using System.Net;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;

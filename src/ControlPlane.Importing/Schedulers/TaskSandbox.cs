@@ -1,7 +1,5 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Importing.Pods;
 using ControlPlane.Importing.Sources;
-using ControlPlane.Platform;
 using static ControlPlane.Importing.Pods.ManifestParts;
 
 namespace ControlPlane.Importing.Schedulers;

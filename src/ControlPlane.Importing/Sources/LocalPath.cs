@@ -1,5 +1,3 @@
-using ControlPlane.Platform;
-
 namespace ControlPlane.Importing.Sources;
 
 // The only use of Path in this project, so that each caller states whose path it has.

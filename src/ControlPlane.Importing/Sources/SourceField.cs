@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Importing.Sources;
 

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Importing.Sources;
 

@@ -5,7 +5,6 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.IngressProxy.Certificates;

@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using System.Text;
 using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.IngressProxy.Listeners;

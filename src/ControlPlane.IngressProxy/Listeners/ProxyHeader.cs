@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Net;
 using System.Text;
-using ControlPlane.Client;
 
 namespace ControlPlane.IngressProxy.Listeners;
 

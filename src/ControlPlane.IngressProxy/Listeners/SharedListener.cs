@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.IngressProxy.Messages;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;

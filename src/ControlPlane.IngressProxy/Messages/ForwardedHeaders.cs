@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Net;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Rules;
-using ControlPlane.Client;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.IngressProxy.Messages;

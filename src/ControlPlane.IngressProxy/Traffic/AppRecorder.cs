@@ -1,8 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Wire;

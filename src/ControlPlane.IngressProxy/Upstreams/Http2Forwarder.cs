@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using System.Text;
 using ControlPlane.Client.Http;
 using ControlPlane.IngressProxy.Messages;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Yarp.ReverseProxy.Forwarder;

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using ControlPlane.Platform;
 
 namespace ControlPlane.IngressProxy.Upstreams;
 

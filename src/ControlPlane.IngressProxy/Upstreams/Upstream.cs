@@ -1,6 +1,5 @@
 using System.Net;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Client;
 using ControlPlane.IngressProxy.Traffic;
 
 namespace ControlPlane.IngressProxy.Upstreams;

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using ControlPlane.IngressProxy.Messages;
-using ControlPlane.Platform;
 
 namespace ControlPlane.IngressProxy.Upstreams;
 

@@ -1,7 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Mesos.Protocol;
 using Google.Protobuf;
 using Microsoft.Net.Http.Headers;

@@ -1,6 +1,3 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Resources;
-
 namespace ControlPlane.Mesos.Sessions;
 
 /// <summary>The authenticated user of a call.</summary>

@@ -1,16 +1,11 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Mesos.Protocol;
 using ControlPlane.Mesos.Tasks;

@@ -1,9 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Views;
-using ControlPlane.Client;
 using ControlPlane.Mesos.Protocol;
 using ControlPlane.Mesos.Tasks;
 

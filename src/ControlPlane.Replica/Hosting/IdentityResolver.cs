@@ -1,4 +1,3 @@
-using ControlPlane.Platform;
 using ControlPlane.Raft;
 using ControlPlane.Raft.Membership;
 using ControlPlane.Replica.Disks;

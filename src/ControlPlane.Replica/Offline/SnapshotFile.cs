@@ -1,5 +1,4 @@
 using System.Text;
-using ControlPlane.Platform;
 using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Snapshots;
 using ControlPlane.Store.States;

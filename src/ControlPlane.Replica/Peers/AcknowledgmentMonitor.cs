@@ -1,5 +1,3 @@
-using ControlPlane.Platform;
-
 namespace ControlPlane.Replica.Peers;
 
 /// <summary>

@@ -1,4 +1,3 @@
-using ControlPlane.Platform;
 using ControlPlane.Replica.Codecs;
 using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Messages;

@@ -2,7 +2,6 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using ControlPlane.Platform;
 using ControlPlane.Raft;
 using ControlPlane.Replica.Codecs;
 using ControlPlane.Replica.Messages;

@@ -1,6 +1,5 @@
 using System.Net.Sockets;
 using System.Threading.Channels;
-using ControlPlane.Platform;
 using ControlPlane.Raft;
 using ControlPlane.Replica.Codecs;
 using ControlPlane.Replica.Messages;

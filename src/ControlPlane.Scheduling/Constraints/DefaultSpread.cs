@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Affinity;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Affinity;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Scheduling.Constraints;
 

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Scheduling.Constraints;
 
@@ -11,7 +11,7 @@ internal static class NodeConverter
     {
         var taints = node.Spec.Taints
             .Select(taint =>
-                new ControlPlane.Scheduler.Columns.Taint(
+                new Placement.Columns.Taint(
                     taint.Key, taint.Value ?? "", EffectOf(taint.Effect) ?? TaintEffect.NoSchedule))
             .ToImmutableArray();
         // A node that is not ready accepts no pods, even before the node controller has tainted it. The NoExecute taint

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Placement.Constraints;
 
 namespace ControlPlane.Scheduling.Constraints;
 
@@ -13,7 +13,7 @@ internal static class PodConstraints
         RequiredTerms = spec.Affinity?.NodeAffinity?.RequiredDuringSchedulingIgnoredDuringExecution is { } required
             ? TermsOf(required)
             : [],
-        Tolerations = [.. spec.Tolerations.Where(IsKnown).Select(toleration => new Scheduler.Constraints.Toleration(
+        Tolerations = [.. spec.Tolerations.Where(IsKnown).Select(toleration => new Placement.Constraints.Toleration(
             toleration.Key ?? "", toleration.Operator == "Exists", toleration.Value ?? "",
             NodeConverter.EffectOf(toleration.Effect)))],
         SpreadLabels = [.. spec.TopologySpreadConstraints

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Scheduling.Constraints;
 

@@ -3,8 +3,8 @@ using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
-using ControlPlane.Scheduler.Affinity;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Affinity;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Scheduling.Constraints;
 

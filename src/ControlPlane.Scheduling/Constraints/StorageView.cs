@@ -1,16 +1,14 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Scheduling.Constraints;
 

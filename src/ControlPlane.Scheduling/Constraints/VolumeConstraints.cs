@@ -4,8 +4,7 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
-using ControlPlane.Api.Resources;
-using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Placement.Constraints;
 
 namespace ControlPlane.Scheduling.Constraints;
 

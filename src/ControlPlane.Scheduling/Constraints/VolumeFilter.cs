@@ -1,8 +1,7 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Scheduling.Constraints;
 

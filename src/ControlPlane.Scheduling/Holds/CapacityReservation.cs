@@ -1,6 +1,6 @@
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Gangs;
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Gangs;
+using ControlPlane.Placement.Queues;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Holds;

@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Holds;

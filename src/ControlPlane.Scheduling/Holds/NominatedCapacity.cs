@@ -1,6 +1,6 @@
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Holds;

@@ -1,5 +1,5 @@
-using ControlPlane.Scheduler.Kernels;
-using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Placement.Kernels;
+using ControlPlane.Placement.Preemption;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Holds;

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Preemption;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Holds;

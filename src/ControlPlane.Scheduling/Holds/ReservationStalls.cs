@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Holds;

@@ -1,7 +1,7 @@
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Preemption;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Preemption;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Holds;

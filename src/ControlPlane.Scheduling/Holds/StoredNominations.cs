@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Kernels;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Kernels;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Holds;

@@ -1,7 +1,7 @@
-using ControlPlane.Scheduler.Constraints;
-using ControlPlane.Scheduler.Preemption;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Constraints;
+using ControlPlane.Placement.Preemption;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 
 namespace ControlPlane.Scheduling.Preemption;
 

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Queues;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Preemption;

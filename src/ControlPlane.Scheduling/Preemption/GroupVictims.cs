@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Placement.Preemption;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Preemption;

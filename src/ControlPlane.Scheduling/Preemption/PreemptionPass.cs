@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Preemption;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 

@@ -1,6 +1,6 @@
-using ControlPlane.Scheduler.Preemption;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Preemption;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 using ControlPlane.Scheduling.Status;

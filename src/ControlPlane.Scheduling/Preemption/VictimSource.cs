@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Preemption;
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Preemption;
+using ControlPlane.Placement.Queues;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 

@@ -3,9 +3,9 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Affinity;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Placement.Affinity;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Constraints;
 using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Scheduling.State;

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Kernels;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Kernels;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Scheduling.State;

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Queues;
 
 namespace ControlPlane.Scheduling.State;
 

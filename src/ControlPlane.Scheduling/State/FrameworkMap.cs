@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Rounds;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -1,7 +1,6 @@
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Scheduling.State;
 

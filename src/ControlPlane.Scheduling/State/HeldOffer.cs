@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Frameworks;
-using ControlPlane.Api.Resources;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Queues;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Kernels;
+using ControlPlane.Placement.Kernels;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -1,9 +1,8 @@
 using ControlPlane.Api.Kinds.Frameworks;
-using ControlPlane.Api.Resources;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Kernels;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Kernels;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Scheduling.State;

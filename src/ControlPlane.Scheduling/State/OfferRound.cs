@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Frameworks;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Scheduling.State;

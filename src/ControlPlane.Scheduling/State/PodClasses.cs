@@ -3,10 +3,10 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Affinity;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Constraints;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Affinity;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Constraints;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Scheduling.State;

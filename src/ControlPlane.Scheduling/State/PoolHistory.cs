@@ -1,5 +1,3 @@
-using ControlPlane.Api.Documents;
-
 namespace ControlPlane.Scheduling.State;
 
 /// <summary>The preemption counts and the reservation, which the queues' statuses carry to the next leader.</summary>

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Queues;
 using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Scheduling.State;

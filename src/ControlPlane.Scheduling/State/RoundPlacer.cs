@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Packing;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Packing;
+using ControlPlane.Placement.Rounds;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -2,9 +2,9 @@ using System.Collections.Immutable;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Kernels;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Kernels;
+using ControlPlane.Placement.Rounds;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -1,11 +1,9 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Preemption;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Preemption;
+using ControlPlane.Placement.Rounds;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Kernels;
+using ControlPlane.Placement.Kernels;
 using ControlPlane.Scheduling.Constraints;
 
 namespace ControlPlane.Scheduling.State;

@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Queues;
 using Amounts = System.Collections.Generic.Dictionary<int, System.Int128>;
 
 namespace ControlPlane.Scheduling.State;

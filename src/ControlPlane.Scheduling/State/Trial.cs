@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -1,6 +1,5 @@
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -1,6 +1,6 @@
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Gangs;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Gangs;
+using ControlPlane.Placement.Rounds;
 
 namespace ControlPlane.Scheduling.State;
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Scheduling.Status;

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Scheduler.Preemption;
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Preemption;
+using ControlPlane.Placement.Queues;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 

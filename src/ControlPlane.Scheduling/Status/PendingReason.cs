@@ -1,8 +1,8 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.Workloads;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.Constraints;
 using ControlPlane.Scheduling.State;
 

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 using ControlPlane.Scheduling.Constraints;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;

@@ -1,9 +1,9 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Rules;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Preemption;
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Preemption;
+using ControlPlane.Placement.Queues;
 using ControlPlane.Scheduling.Constraints;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;

@@ -1,5 +1,5 @@
-using ControlPlane.Scheduler.Preemption;
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Preemption;
+using ControlPlane.Placement.Queues;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Queues;
+using ControlPlane.Placement.Queues;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
-using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Gangs;
-using ControlPlane.Scheduler.Queues;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Columns;
+using ControlPlane.Placement.Gangs;
+using ControlPlane.Placement.Queues;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 

@@ -1,7 +1,6 @@
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.Client.Logging;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Configuration;
 

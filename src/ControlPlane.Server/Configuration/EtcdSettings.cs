@@ -1,5 +1,4 @@
 using ControlPlane.Etcd.Client;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Configuration;
 

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Oidc;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Configuration;
 

@@ -1,6 +1,6 @@
 using System.Net;
+using ControlPlane.Backups.Clusters;
 using ControlPlane.Replica;
-using ControlPlane.Server.Backups;
 
 namespace ControlPlane.Server.Configuration;
 

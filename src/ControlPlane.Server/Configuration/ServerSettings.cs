@@ -3,9 +3,9 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Oidc;
-using ControlPlane.Platform;
+using ControlPlane.Backups.Clusters;
+using ControlPlane.Backups.Storage;
 using ControlPlane.Replica;
-using ControlPlane.Server.Backups;
 using ControlPlane.Server.Security;
 
 namespace ControlPlane.Server.Configuration;

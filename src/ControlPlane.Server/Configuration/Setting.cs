@@ -1,5 +1,3 @@
-using ControlPlane.Platform;
-
 namespace ControlPlane.Server.Configuration;
 
 /// <summary>

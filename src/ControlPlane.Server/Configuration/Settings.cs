@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Configuration;
 

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
-using ControlPlane.Server.Backups;
+using ControlPlane.Backups.Storage;
 
 namespace ControlPlane.Server.Configuration;
 

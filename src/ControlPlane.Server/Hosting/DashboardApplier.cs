@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;
@@ -10,7 +8,6 @@ using ControlPlane.Applying;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.Planning;
 using ControlPlane.Dashboard.Cluster;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Hosting;
 

@@ -1,9 +1,6 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Images;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
@@ -13,7 +10,6 @@ using ControlPlane.Apps.Rollouts;
 using ControlPlane.Client.Http;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Databases.Engines;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Hosting;
 

@@ -1,12 +1,10 @@
 using System.Net;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Dashboard;
 using ControlPlane.Health.Objects;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;

@@ -3,7 +3,6 @@ using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Etcd.Hosting;
-using ControlPlane.Platform;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;

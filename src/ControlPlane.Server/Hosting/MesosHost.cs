@@ -2,7 +2,6 @@ using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Mesos.Http;
-using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
 using Microsoft.AspNetCore.Builder;

@@ -1,10 +1,8 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.ApiServer.Clients;
-using ControlPlane.Client;
 using ControlPlane.Controllers.Planning;
 using ControlPlane.Dashboard.Cluster;
 

@@ -1,9 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Rules;
-using ControlPlane.Platform;
 using ControlPlane.PluginHosting;
 
 namespace ControlPlane.Server.Hosting;

@@ -4,7 +4,6 @@ using ControlPlane.ApiServer.Live;
 using ControlPlane.Health.Objects;
 using ControlPlane.Health.Problems;
 using ControlPlane.Health.Surveys;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Hosting;
 

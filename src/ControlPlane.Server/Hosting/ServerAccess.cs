@@ -1,13 +1,11 @@
 using System.Security.Cryptography.X509Certificates;
-using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Backups.Clusters;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Health.Objects;
 using ControlPlane.Health.Problems;
 using ControlPlane.Health.Surveys;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
-using ControlPlane.Server.Backups;
 using ControlPlane.Server.Security;
 
 namespace ControlPlane.Server.Hosting;

@@ -1,11 +1,11 @@
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Backups.Clusters;
+using ControlPlane.Backups.Holds;
+using ControlPlane.Backups.Volumes;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Platform;
-using ControlPlane.Server.Backups;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
-using ControlPlane.Server.Volumes;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Hosting;

@@ -1,9 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Hosting;
-using ControlPlane.Platform;
-using ControlPlane.Server.Backups;
+using ControlPlane.Backups.Clusters;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
 

@@ -1,7 +1,5 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Health.Surveys;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Migrations;
 using ControlPlane.Server.Security;

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Health.Objects;

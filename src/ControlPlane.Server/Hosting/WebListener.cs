@@ -1,6 +1,5 @@
 using System.Net;
 using ControlPlane.Client.Logging;
-using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Security;
 using Microsoft.AspNetCore.Builder;

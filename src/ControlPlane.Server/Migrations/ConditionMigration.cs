@@ -1,10 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 
 namespace ControlPlane.Server.Migrations;
 

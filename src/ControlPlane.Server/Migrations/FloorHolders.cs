@@ -1,9 +1,7 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Client;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Server.Migrations;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Server.Security;
 
 namespace ControlPlane.Server.Migrations;

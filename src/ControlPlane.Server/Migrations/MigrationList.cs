@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Apps.Rollouts;
 
 namespace ControlPlane.Server.Migrations;

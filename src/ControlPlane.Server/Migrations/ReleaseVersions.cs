@@ -1,5 +1,3 @@
-using ControlPlane.Platform;
-
 namespace ControlPlane.Server.Migrations;
 
 /// <summary>Compares releases. A development build counts as the release that it leads to.</summary>

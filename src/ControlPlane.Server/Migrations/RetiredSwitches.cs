@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 
 namespace ControlPlane.Server.Migrations;
 

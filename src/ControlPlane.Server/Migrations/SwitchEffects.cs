@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
@@ -13,7 +12,6 @@ using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Server.Migrations;

@@ -1,6 +1,4 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Client;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Health.Surveys;
 using ControlPlane.Replica;
 

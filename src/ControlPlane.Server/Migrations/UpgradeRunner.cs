@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Client;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Server.Migrations;

@@ -1,10 +1,8 @@
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Health.Objects;
 using ControlPlane.Health.Surveys;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Notifications;
 

@@ -1,9 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Client;
 using ControlPlane.Health.Problems;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;

@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Notifications;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Health.Problems;
 using ControlPlane.Health.Surveys;
 

@@ -1,5 +1,4 @@
 using ControlPlane.Health.Problems;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Notifications;
 

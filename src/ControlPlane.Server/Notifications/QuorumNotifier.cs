@@ -1,4 +1,3 @@
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Server.Notifications;

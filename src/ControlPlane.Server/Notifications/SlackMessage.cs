@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Health.Problems;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Notifications;
 

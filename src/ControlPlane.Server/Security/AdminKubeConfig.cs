@@ -1,7 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Server.Security;
 

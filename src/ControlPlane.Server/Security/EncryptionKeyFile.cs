@@ -1,4 +1,3 @@
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Server.Security;

@@ -1,11 +1,8 @@
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using static ControlPlane.ApiServer.Administration.AdministrationBodies;
 

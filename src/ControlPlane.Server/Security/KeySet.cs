@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Pki;
 
 namespace ControlPlane.Server.Security;

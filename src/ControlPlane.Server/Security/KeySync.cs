@@ -1,6 +1,4 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Pki;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
 

@@ -3,7 +3,6 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;

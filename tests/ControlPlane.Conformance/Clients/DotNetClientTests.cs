@@ -90,7 +90,7 @@ public sealed class DotNetClientTests(DevServer server) : IClassFixture<DevServe
             await foreach (var (type, map) in changes)
             {
                 seen.Add($"{type} {map.Name()}");
-                if (type == WatchEventType.Deleted) break;
+                if (type == k8s.WatchEventType.Deleted) break;
             }
         }, deadline.Token);
 

@@ -3,7 +3,6 @@ using System.Formats.Tar;
 using System.Net;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Machines;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Workloads;
 using ControlPlane.Harness;
 

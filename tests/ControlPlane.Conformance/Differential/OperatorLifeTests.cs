@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Backends;
 using Microsoft.AspNetCore.Http;

@@ -1,8 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
+using ControlPlane.Cli.Plugins;
 using ControlPlane.Conformance.Extending;
 using ControlPlane.Harness;
-using ControlPlane.Plugins;
 
 namespace ControlPlane.Conformance.Differential;
 

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 using Objects = System.Collections.Generic.Dictionary<string, System.Text.Json.Nodes.JsonObject>;
 

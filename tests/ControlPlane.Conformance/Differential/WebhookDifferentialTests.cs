@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Backends;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
 

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Formats.Tar;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Conformance.Machines;

@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
 

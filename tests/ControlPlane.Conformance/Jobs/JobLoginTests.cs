@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Harness;
 

@@ -1,7 +1,6 @@
 using System.Formats.Tar;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Conformance.Machines;
 using ControlPlane.Harness;

@@ -1,6 +1,5 @@
 using System.Formats.Tar;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Differential;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;

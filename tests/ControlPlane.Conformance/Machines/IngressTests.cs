@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Harness;
 

@@ -1,5 +1,4 @@
 using System.Formats.Tar;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 

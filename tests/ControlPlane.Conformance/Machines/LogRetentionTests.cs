@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using ControlPlane.Agent.History;
-using ControlPlane.Api.Clients;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Machines;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 using ControlPlane.Server.Security;

@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Conformance.Machines;
 

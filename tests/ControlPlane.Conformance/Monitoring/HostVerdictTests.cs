@@ -1,6 +1,5 @@
 using System.Net;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Machines;
 using ControlPlane.Conformance.Visitors;
 using ControlPlane.Harness;

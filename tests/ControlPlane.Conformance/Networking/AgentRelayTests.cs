@@ -4,14 +4,11 @@ using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using ControlPlane.Agent;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Conformance.Networking;
 

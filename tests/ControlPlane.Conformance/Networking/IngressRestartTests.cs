@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Networking;

@@ -1,7 +1,6 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Deploy;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;

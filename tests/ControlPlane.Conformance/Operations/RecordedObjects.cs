@@ -1,8 +1,5 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Replica;

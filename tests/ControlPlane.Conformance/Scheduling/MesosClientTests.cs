@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Differential;
 using ControlPlane.Harness;
 

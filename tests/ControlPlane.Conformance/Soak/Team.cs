@@ -1,5 +1,4 @@
 using System.Net;
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Visitors;
 using ControlPlane.Harness;
 

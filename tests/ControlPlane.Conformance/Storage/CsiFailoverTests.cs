@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Conformance.Machines;
 using ControlPlane.Harness;
 

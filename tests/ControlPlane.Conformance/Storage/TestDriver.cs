@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Storage;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Conformance.Visitors;

@@ -1,15 +1,11 @@
 using System.Collections.Concurrent;
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
 

@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;

@@ -26,11 +26,11 @@ internal sealed class SimulatedCluster
     public SimulatedCluster(ulong seed, bool keepsLog)
     {
         Random = new SeededRandom(seed);
-        Plan = WorldPlan.Generate(Random) with { EvictsEarly = seed % 4 == 0, Hints = Hints.ModeOf(seed) };
+        Plan = WorldPlan.Generate(Random) with { EvictsEarly = seed % 4 == 0, Hints = PeerHints.ModeOf(seed) };
         Trace = new Trace(Schedule, keepsLog);
         Checkers = new Checkers(this);
         Network = new Network(this);
-        Hints = new Hints(this, new SeededRandom(~seed));
+        Hints = new PeerHints(this, new SeededRandom(~seed));
         Nemesis = new Nemesis(this);
         PeerAddress[] addresses = [
             .. Enumerable.Range(1, Plan.MemberCount).Select(number => new PeerAddress($"s{number}", $"s{number}:1"))];
@@ -51,7 +51,7 @@ internal sealed class SimulatedCluster
 
     public Network Network { get; }
 
-    public Hints Hints { get; }
+    public PeerHints Hints { get; }
 
     public Nemesis Nemesis { get; }
 

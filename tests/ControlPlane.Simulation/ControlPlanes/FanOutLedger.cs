@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Runtimes.Simulation;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Simulation.Checking;

@@ -1,9 +1,6 @@
 using System.Runtime.CompilerServices;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 

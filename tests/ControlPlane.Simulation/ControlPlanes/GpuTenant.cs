@@ -3,7 +3,6 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ResourceQuotas;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 

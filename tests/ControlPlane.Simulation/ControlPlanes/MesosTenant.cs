@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Mesos.Protocol;
 using ControlPlane.Mesos.Sessions;
 using ControlPlane.Simulation.Checking;

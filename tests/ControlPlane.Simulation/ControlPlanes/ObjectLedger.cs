@@ -6,7 +6,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Mesos.Tasks;

@@ -4,7 +4,6 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 

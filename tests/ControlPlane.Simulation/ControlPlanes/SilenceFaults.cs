@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Controllers.Nodes;
 using ControlPlane.Simulation.Checking;

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Globalization;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;

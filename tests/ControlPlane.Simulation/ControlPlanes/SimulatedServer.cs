@@ -4,7 +4,7 @@ using ControlPlane.Apps.Locking;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduler;
 using ControlPlane.Mesos.Sessions;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;

@@ -1,9 +1,6 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Jobs;
@@ -15,7 +12,6 @@ using ControlPlane.Api.Kinds.PriorityClasses;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Replica.Peers;
 using static ControlPlane.ApiServer.Administration.AdministrationBodies;

@@ -3,10 +3,9 @@ using System.IO.Compression;
 using System.Net.Sockets;
 using System.Text;
 using ControlPlane.Apps.Settings;
-using ControlPlane.Apps.Sources;
+using ControlPlane.Builds.Sources;
 using ControlPlane.Harness;
 using ControlPlane.Images.Publishing;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Apps;
 

@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Apps.Builds;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Platform;
+using ControlPlane.Builds.Building;
 
 namespace ControlPlane.Tests.Apps;
 

@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Apps.Databases;
@@ -9,7 +7,6 @@ using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Versions;
-using ControlPlane.Platform;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.Databases;
 using ControlPlane.Tests.InMemory;

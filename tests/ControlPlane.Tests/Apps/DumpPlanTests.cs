@@ -1,6 +1,5 @@
 using System.Text;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Apps;
 

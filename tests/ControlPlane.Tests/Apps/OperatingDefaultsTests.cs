@@ -2,16 +2,14 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Usage;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Apps.Builds;
-using ControlPlane.Apps.Planning;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Builds.Building;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Tests.Controllers.Scheduling.Preemption;
 

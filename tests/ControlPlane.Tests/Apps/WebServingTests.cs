@@ -1,10 +1,8 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Apps.Recipes;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Builds.Recipes;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Apps;
 

@@ -23,7 +23,7 @@ public sealed partial class PictureTests
 
     [Fact]
     public void A_plug_in_references_neither_the_built_in_controllers_nor_the_scheduler() =>
-        Assert.Empty(DependenciesOf("Plugin").Intersect(["Controllers", "Scheduler"]));
+        Assert.Empty(DependenciesOf("Plugin").Intersect(["Controllers", "Placement"]));
 
     [Fact]
     public void Every_project_has_a_description()

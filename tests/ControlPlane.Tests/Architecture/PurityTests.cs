@@ -38,7 +38,7 @@ public sealed class PurityTests
         "System.Threading.CancellationToken", "System.IO.Stream",
     ];
 
-    public static TheoryData<string> PureProjects() => ["Raft", "Store", "Scheduler", "Scheduling", "Api"];
+    public static TheoryData<string> PureProjects() => ["Raft", "Store", "Placement", "Scheduling", "Api"];
 
     [Theory]
     [MemberData(nameof(PureProjects))]
@@ -85,7 +85,7 @@ public sealed class PurityTests
     private static bool IsMemberOfType(string name, List<string> names) =>
         !BannedMembers.Contains(name) && name.LastIndexOf('.') is > 0 and var dot && names.Contains(name[..dot]);
 
-    private static string NameOf(MetadataReader metadata, TypeReferenceHandle handle)
+    private static string NameOf(System.Reflection.Metadata.MetadataReader metadata, TypeReferenceHandle handle)
     {
         var type = metadata.GetTypeReference(handle);
         var space = metadata.GetString(type.Namespace);

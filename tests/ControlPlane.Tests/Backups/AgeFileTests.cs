@@ -1,6 +1,6 @@
+using ControlPlane.Backups.Storage;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
-using ControlPlane.Server.Backups;
 
 namespace ControlPlane.Tests.Backups;
 

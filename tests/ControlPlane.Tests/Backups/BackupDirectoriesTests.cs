@@ -1,9 +1,9 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Backups.Clusters;
+using ControlPlane.Backups.Storage;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
-using ControlPlane.Server.Backups;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;

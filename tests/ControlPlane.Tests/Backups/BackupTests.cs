@@ -1,12 +1,9 @@
 using System.Security.Cryptography;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Client;
+using ControlPlane.Backups.Clusters;
+using ControlPlane.Backups.Storage;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
-using ControlPlane.Platform;
-using ControlPlane.Server.Backups;
 using ControlPlane.Tests.ApiServer;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;

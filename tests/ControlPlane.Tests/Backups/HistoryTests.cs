@@ -1,12 +1,11 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Client;
+using ControlPlane.Backups.Clusters;
+using ControlPlane.Backups.Storage;
+using ControlPlane.Backups.Volumes;
 using ControlPlane.Harness;
-using ControlPlane.Server.Backups;
-using ControlPlane.Server.Volumes;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;

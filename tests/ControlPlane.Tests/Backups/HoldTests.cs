@@ -1,5 +1,4 @@
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -9,14 +8,14 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.DynamicAdmission;
-using ControlPlane.Client;
+using ControlPlane.Backups.Clusters;
+using ControlPlane.Backups.Holds;
+using ControlPlane.Backups.Storage;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Backends;
-using ControlPlane.Server.Backups;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.InMemory;
 

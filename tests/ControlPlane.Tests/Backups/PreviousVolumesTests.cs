@@ -1,13 +1,11 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Client;
-using ControlPlane.Commands.Installation;
-using ControlPlane.Server.Volumes;
+using ControlPlane.Backups.Volumes;
+using ControlPlane.Cli.Installation;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
 

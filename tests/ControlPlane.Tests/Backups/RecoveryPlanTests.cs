@@ -1,14 +1,13 @@
 using System.Text.Json;
-using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.DatabaseServers;
-using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Commands.Backups;
+using ControlPlane.Cli.Backups;
 using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Tests.ApiServer.Writes;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Server.Backups;
+using ControlPlane.Backups.Clusters;
 
 namespace ControlPlane.Tests.Backups;
 

@@ -2,9 +2,8 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Security.Cryptography;
 using System.Web;
-using ControlPlane.Client;
+using ControlPlane.Backups.Storage;
 using ControlPlane.Harness;
-using ControlPlane.Server.Backups;
 
 namespace ControlPlane.Tests.Backups;
 

@@ -1,12 +1,9 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Client;
-using ControlPlane.Server.Volumes;
+using ControlPlane.Backups.Volumes;
 using ControlPlane.Tests.ApiServer;
 
 namespace ControlPlane.Tests.Backups;

@@ -1,6 +1,5 @@
 using System.IO.Pipelines;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -9,13 +8,12 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.PriorityClasses;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Api.Resources;
+using ControlPlane.Backups.Clusters;
+using ControlPlane.Backups.Storage;
+using ControlPlane.Backups.Volumes;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
-using ControlPlane.Server.Backups;
-using ControlPlane.Server.Volumes;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
 

@@ -1,7 +1,6 @@
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Apps.Operations;
-using ControlPlane.Platform;
-using ControlPlane.Server.Volumes;
+using ControlPlane.Backups.Volumes;
 
 namespace ControlPlane.Tests.Backups;
 

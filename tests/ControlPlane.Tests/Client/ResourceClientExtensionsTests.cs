@@ -1,11 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Resources;
-using ControlPlane.Client;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Client;

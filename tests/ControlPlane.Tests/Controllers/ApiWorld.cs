@@ -1,6 +1,5 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Controllers;

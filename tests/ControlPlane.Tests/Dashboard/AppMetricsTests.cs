@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Dashboard.Usage;
 using ControlPlane.Health.Objects;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Pki;

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Dashboard.Components;

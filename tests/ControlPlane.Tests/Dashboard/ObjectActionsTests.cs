@@ -1,8 +1,6 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Actions;
 using ControlPlane.Dashboard.Live;
 using ControlPlane.Tests.Controllers.Scheduling;

@@ -1,6 +1,4 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Backends;
 using ControlPlane.Dashboard.Actions;
 using ControlPlane.Dashboard.Objects;

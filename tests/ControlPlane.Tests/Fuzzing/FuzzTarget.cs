@@ -3,7 +3,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Agent.Networking.Dns;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Expressions;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Spdy;

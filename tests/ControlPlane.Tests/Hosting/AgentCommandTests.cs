@@ -1,4 +1,4 @@
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Hosting;

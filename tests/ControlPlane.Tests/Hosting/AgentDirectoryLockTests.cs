@@ -1,5 +1,4 @@
-using ControlPlane.Hosting;
-using ControlPlane.Platform;
+using ControlPlane.Cli.Hosting;
 
 namespace ControlPlane.Tests.Hosting;
 

@@ -1,6 +1,5 @@
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Hosting;
 

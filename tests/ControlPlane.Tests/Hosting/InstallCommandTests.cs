@@ -1,6 +1,6 @@
 using ControlPlane.Agent;
-using ControlPlane.Cli;
-using ControlPlane.Commands.Installation;
+using ControlPlane.Cli.Installation;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Hosting;

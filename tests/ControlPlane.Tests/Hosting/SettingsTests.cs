@@ -1,10 +1,9 @@
 using System.CommandLine;
 using ControlPlane.Agent;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Commands;
-using ControlPlane.Commands.Daemons;
-using ControlPlane.Hosting;
-using ControlPlane.Platform;
+using ControlPlane.Cli;
+using ControlPlane.Cli.Daemons;
+using ControlPlane.Cli.Hosting;
 using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
 

@@ -1,5 +1,4 @@
-using ControlPlane.Commands.Installation;
-using ControlPlane.Platform;
+using ControlPlane.Cli.Installation;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Hosting;

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Pods.Environments;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Client.Yaml;

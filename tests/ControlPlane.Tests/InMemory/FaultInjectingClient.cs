@@ -1,12 +1,9 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.InMemory;
 

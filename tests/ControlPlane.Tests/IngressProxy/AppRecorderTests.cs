@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Harness;
 using ControlPlane.IngressProxy.Traffic;

@@ -13,7 +13,6 @@ using ControlPlane.IngressProxy;
 using ControlPlane.IngressProxy.Certificates;
 using ControlPlane.IngressProxy.Listeners;
 using ControlPlane.IngressProxy.Routing;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;

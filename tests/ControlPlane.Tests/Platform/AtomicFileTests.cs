@@ -1,5 +1,4 @@
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Platform;
 

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Tests.Platform;
 

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using ControlPlane.Client.Logging;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Tests.Agent;

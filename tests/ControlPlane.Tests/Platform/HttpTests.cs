@@ -3,7 +3,6 @@ using System.Diagnostics.Metrics;
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Platform;

@@ -1,7 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Tests.Platform;

@@ -8,7 +8,6 @@ using System.Text;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Backends;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Platform;

@@ -1,4 +1,3 @@
-using ControlPlane.Platform;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Platform;

@@ -1,5 +1,3 @@
-using ControlPlane.Platform;
-
 namespace ControlPlane.Tests.Platform;
 
 [Trait("System", "Any")]

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using ControlPlane.Tests.Agent;
 using Microsoft.Extensions.Time.Testing;
 

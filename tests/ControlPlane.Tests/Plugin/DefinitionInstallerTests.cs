@@ -1,9 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Records;
-using ControlPlane.Api.Resources;
 using ControlPlane.Harness;
 using ControlPlane.Plugin;
 using ControlPlane.Tests.InMemory;

@@ -5,7 +5,6 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Records;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Controllers.Runtime.Plugins;
 using ControlPlane.Plugin;

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Resources;
 using ControlPlane.Plugin;
 using k8s.Models;
 

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Plugin;
 

@@ -1,14 +1,12 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
+using ControlPlane.Cli.Plugins;
 using ControlPlane.Harness;
 using ControlPlane.Plugin;
 using ControlPlane.PluginHosting;
-using ControlPlane.Plugins;
 using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.ApiServer.Authorization;
 

@@ -1,10 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Roles;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
-using ControlPlane.Plugins;
+using ControlPlane.Cli.Plugins;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Plugins;

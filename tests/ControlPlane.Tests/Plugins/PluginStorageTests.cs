@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Harness;
 using ControlPlane.PluginHosting;

@@ -1,7 +1,5 @@
-using ControlPlane.Api.Resources;
+using ControlPlane.Cli.Plugins;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
-using ControlPlane.Plugins;
 
 namespace ControlPlane.Tests.Plugins;
 

@@ -5,7 +5,6 @@ using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Etcd.Hosting;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.Replica.Hosting;

@@ -3,7 +3,6 @@ using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.Replica.Hosting;

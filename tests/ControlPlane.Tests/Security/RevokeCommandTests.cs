@@ -1,6 +1,3 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Logging;
@@ -9,7 +6,7 @@ using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer.Writes;
-using ControlPlane.Tests.Commands;
+using ControlPlane.Tests.Cli;
 
 namespace ControlPlane.Tests.Security;
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 
 namespace ControlPlane.Tests.TraceReplay;
 

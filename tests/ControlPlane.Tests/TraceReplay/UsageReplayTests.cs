@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using System.Xml.Linq;
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 
 namespace ControlPlane.Tests.TraceReplay;
 

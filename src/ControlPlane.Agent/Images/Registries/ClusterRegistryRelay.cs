@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
-using ControlPlane.Platform;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Abstractions;

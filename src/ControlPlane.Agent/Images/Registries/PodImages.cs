@@ -6,7 +6,6 @@ using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Images.Registries;
 

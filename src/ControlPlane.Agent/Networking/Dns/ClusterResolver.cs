@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Net;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Dns;
 

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Dns;
 

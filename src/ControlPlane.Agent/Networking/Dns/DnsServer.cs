@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking.Dns;

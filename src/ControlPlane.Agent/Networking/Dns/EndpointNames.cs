@@ -1,5 +1,4 @@
 using System.Net;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Dns;
 

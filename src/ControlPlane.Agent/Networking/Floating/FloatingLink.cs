@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.NetworkInformation;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Floating;
 

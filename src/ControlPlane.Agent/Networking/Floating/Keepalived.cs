@@ -3,8 +3,6 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Firewall;
 using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Netlink;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Networking.Floating;
 

@@ -1,6 +1,5 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Networking.Links;
 

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Nftables;
 

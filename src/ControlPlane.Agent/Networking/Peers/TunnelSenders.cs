@@ -4,7 +4,6 @@ using ControlPlane.Agent.Networking.Firewall;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Networking.Tunnel;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Networking.Peers;
 

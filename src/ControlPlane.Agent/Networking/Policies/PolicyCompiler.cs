@@ -6,7 +6,6 @@ using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Policies;
 

@@ -1,10 +1,8 @@
 using System.Text.Json;
 using ControlPlane.Agent.Networking.State;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 

@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Nftables;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking.Proxies;

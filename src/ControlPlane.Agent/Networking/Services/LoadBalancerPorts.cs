@@ -5,7 +5,6 @@ using ControlPlane.Agent.Networking.Proxies;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Networking.Tunnel;
 using ControlPlane.Api.Control;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networking.Services;

@@ -4,7 +4,6 @@ using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Services;
 

@@ -1,10 +1,8 @@
 using System.Net;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.State;
 

@@ -4,13 +4,11 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Pods.Environments;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Agent.Networking.State;
 

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Events;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Events;
 
 namespace ControlPlane.Agent.Networking.State;

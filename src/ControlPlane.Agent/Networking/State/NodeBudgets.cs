@@ -1,4 +1,4 @@
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Agent.Networking.State;

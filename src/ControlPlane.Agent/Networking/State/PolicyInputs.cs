@@ -2,7 +2,6 @@ using System.Net;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.State;
 

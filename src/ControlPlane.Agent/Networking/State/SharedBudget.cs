@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Agent.Networking.State;
 

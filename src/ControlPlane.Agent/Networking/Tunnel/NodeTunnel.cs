@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Client;
 
 namespace ControlPlane.Agent.Networking.Tunnel;
 

@@ -4,8 +4,6 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Networking.Tunnel;
 

@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Runtimes.Containers;
-using ControlPlane.Api.Documents;
 using ControlPlane.Images;
 using ControlPlane.Images.Registries;
 using Grpc.Core;

@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Agent.Runtimes.Cri;
 

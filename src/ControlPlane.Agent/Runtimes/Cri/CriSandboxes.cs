@@ -3,10 +3,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Devices;
 using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.RuntimeClasses;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Cri;
 

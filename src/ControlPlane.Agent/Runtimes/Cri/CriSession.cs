@@ -5,10 +5,8 @@ using System.Text.Json.Nodes;
 using System.Threading.Channels;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Http;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Cri;
 

@@ -8,9 +8,7 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Processes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Cri;
 

@@ -8,7 +8,6 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 

@@ -10,7 +10,6 @@ using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.RuntimeClasses;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 

@@ -3,7 +3,6 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 

@@ -3,10 +3,9 @@ using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Runtimes.Containers;
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 

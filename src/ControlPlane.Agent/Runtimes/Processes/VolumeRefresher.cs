@@ -2,10 +2,8 @@ using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Volumes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Runtimes.Processes;
 

@@ -4,12 +4,10 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods.Environments;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using Grpc.Core;
 

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Plugins;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Csi;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Agent.Volumes.External;
 

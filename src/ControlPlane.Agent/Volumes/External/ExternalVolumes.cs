@@ -2,10 +2,8 @@ using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Volumes.External;
 

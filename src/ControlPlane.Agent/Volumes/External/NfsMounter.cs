@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Wire;
-using ControlPlane.Platform;
 
 namespace ControlPlane.Agent.Volumes.External;
 

@@ -6,8 +6,6 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
-using ControlPlane.Client;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Volumes.External;

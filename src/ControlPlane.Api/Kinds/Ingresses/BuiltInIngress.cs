@@ -1,5 +1,5 @@
 using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
 

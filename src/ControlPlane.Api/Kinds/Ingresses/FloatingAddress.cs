@@ -1,4 +1,4 @@
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Rules;
 

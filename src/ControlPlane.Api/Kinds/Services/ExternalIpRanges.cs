@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 

@@ -1,6 +1,4 @@
 using System.Globalization;
-using ControlPlane.Api.Errors;
-using ControlPlane.Api.Resources;
 using ControlPlane.Store;
 
 namespace ControlPlane.ApiServer.Admission.PodSecurity;

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Jobs;
@@ -12,7 +12,6 @@ using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Admission.Tenancy;
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.ApiServer.Backends.Certificates;
 

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json;
-using ControlPlane.Api.Clients;
 
 namespace ControlPlane.Tests.Agent.History;
 

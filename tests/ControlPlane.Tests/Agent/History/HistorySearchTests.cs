@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Text;
 using ControlPlane.Agent.History;
 using ControlPlane.Agent.Logs;
-using ControlPlane.Api.Clients;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Agent.Logs;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.ApiServer.Authorization;
 

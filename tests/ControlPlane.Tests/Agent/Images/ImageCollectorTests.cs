@@ -1,7 +1,6 @@
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Images;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using static ControlPlane.Harness.Images.TestImage;

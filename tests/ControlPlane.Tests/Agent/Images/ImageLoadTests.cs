@@ -4,7 +4,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Images;
-using ControlPlane.Cli;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 using ControlPlane.Images;

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Agent.Lifecycle;

@@ -6,7 +6,6 @@ using ControlPlane.Agent.Runtimes.Cri;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 

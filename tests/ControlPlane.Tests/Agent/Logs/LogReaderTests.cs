@@ -5,7 +5,6 @@ using System.Text;
 using ControlPlane.Agent.History;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 using CsCheck;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 using ControlPlane.Tests.Agent.Runtimes;

@@ -5,7 +5,6 @@ using ControlPlane.Agent.Networking.Dns;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Controllers.Scheduling;
 using CsCheck;

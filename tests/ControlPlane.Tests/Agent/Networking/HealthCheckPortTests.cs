@@ -7,7 +7,6 @@ using ControlPlane.Agent.Networking.State;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using static ControlPlane.Tests.ApiServer.Writes.TestPipeline;

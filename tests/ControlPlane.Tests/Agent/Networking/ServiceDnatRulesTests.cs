@@ -4,7 +4,6 @@ using System.Text.Json;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.Services;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.Agent.Networking;
 

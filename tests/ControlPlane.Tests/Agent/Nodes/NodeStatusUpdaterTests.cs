@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using ControlPlane.Agent.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;

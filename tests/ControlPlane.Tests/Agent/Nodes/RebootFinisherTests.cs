@@ -1,10 +1,8 @@
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Client;
 using ControlPlane.Harness;
 using ControlPlane.Health.Objects;
 using ControlPlane.Health.Problems;
-using ControlPlane.Platform;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Agent.Plugins;

@@ -7,7 +7,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.Controllers.Jobs;
-using ControlPlane.Platform;
 using ControlPlane.Tests.Agent.Usage;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;

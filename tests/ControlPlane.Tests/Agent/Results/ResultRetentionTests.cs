@@ -1,6 +1,5 @@
 using System.Net;
 using ControlPlane.Agent.Results;
-using ControlPlane.Api.Errors;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;

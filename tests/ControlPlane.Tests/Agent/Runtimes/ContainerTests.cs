@@ -2,7 +2,6 @@ using System.Formats.Tar;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;

@@ -1,7 +1,6 @@
 using ControlPlane.Agent;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Tests.Agent.Runtimes;

@@ -6,7 +6,6 @@ using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;

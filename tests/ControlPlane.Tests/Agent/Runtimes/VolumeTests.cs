@@ -1,6 +1,5 @@
 using ControlPlane.Agent;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;

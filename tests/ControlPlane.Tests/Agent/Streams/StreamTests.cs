@@ -1,6 +1,5 @@
 using System.Net.WebSockets;
 using ControlPlane.Agent;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using Microsoft.Extensions.Time.Testing;
 using static ControlPlane.Tests.Agent.TestAgent;

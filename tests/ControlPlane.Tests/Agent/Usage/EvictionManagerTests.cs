@@ -2,7 +2,6 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using ControlPlane.Tests.Controllers.Scheduling;
 using static ControlPlane.Tests.Agent.TestAgent;
 

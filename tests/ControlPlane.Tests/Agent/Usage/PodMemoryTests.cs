@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Agent.Usage;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 using ControlPlane.Harness.Images;

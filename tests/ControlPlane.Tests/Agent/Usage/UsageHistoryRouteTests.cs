@@ -1,6 +1,5 @@
 using System.Net.WebSockets;
 using ControlPlane.Agent;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Wire;
 using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer;

@@ -3,7 +3,6 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
-using ControlPlane.Api.Resources;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;

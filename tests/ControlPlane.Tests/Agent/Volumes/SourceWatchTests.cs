@@ -1,6 +1,4 @@
 using ControlPlane.Agent.Pods.Environments;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Client.Configuration;

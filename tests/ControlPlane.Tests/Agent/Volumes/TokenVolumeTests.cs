@@ -4,7 +4,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Agent.Volumes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;

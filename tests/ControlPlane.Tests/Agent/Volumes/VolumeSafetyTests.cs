@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Volumes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Views;
 using ControlPlane.Harness;

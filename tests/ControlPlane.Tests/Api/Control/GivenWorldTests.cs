@@ -3,7 +3,6 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.PriorityClasses;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.Api.Control;
 

@@ -1,9 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Tests.Api.Definitions;

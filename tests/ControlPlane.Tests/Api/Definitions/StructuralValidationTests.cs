@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Tests.Api.Definitions;
 

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Tests.Api.Documents;
 

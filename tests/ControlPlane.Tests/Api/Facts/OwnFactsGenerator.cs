@@ -5,7 +5,6 @@ using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Facts;
 using ControlPlane.Api.Views;
 using ControlPlane.Harness;

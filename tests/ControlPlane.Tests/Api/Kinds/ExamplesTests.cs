@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Client.Yaml;

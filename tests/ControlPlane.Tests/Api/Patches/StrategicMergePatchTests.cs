@@ -1,8 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 using CsCheck;
 
 namespace ControlPlane.Tests.Api.Patches;

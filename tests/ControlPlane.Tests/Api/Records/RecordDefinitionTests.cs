@@ -5,7 +5,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Records;
-using ControlPlane.Api.Resources;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Api.Records;

@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.Api.Resources;
 

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Tests.Api.Resources;

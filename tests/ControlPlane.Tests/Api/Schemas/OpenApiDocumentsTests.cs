@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Facts;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.OpenApi;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Wire;
 

@@ -1,7 +1,5 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Tests.Api.Schemas;

@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Tests.Api.Views;

@@ -1,9 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Facts;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Wire;
 using ControlPlane.Tests.Api.Schemas;

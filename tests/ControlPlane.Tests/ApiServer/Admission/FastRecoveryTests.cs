@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Tests.InMemory;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.InMemory;

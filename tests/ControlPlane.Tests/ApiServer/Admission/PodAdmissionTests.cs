@@ -1,12 +1,9 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Volumes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.Tests.ApiServer.Writes;
 

@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -8,7 +7,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission.Tenancy;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Writes;

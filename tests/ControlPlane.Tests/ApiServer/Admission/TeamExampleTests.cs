@@ -1,6 +1,4 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer.Authorization;

@@ -1,6 +1,6 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -96,7 +96,7 @@ public sealed class VersionLevelTests : IAsyncLifetime
     {
         string[] allowed =
         [
-            "src/ControlPlane.Replica/", "src/ControlPlane.Server/Migrations/", "src/ControlPlane/Setup/Upgrade",
+            "src/ControlPlane.Replica/", "src/ControlPlane.Server/Migrations/", "src/ControlPlane.Cli/Setup/Upgrade",
             "src/ControlPlane.ApiServer/Admission/VersionLevelAdmission.cs",
         ];
         var comparing = Repository.Files("src", ".cs").Where(path => Regex.IsMatch(

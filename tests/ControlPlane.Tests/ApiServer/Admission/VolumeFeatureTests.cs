@@ -1,9 +1,8 @@
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Apps;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
-using ControlPlane.Api.Resources;
 using ControlPlane.Tests.ApiServer.Writes;
 
 namespace ControlPlane.Tests.ApiServer.Admission;

@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Channels;
-using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Auditing;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;

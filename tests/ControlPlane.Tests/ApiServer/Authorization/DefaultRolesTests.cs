@@ -1,5 +1,3 @@
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Hosting;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Selectors;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;

@@ -1,7 +1,5 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.QueueUsages;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.InMemory;

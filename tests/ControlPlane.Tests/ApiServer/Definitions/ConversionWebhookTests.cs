@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Harness.Backends;
 using ControlPlane.Tests.ApiServer.Watches;
 using ControlPlane.Tests.ApiServer.Writes;

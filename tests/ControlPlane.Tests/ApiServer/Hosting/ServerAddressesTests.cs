@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Hosting;
 
 namespace ControlPlane.Tests.ApiServer.Hosting;

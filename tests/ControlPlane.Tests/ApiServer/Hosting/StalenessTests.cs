@@ -1,4 +1,3 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Harness;

@@ -1,7 +1,4 @@
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;

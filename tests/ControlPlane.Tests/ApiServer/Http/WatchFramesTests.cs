@@ -1,9 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Http;

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.ApiServer.Limits;
 using ControlPlane.Harness;
 using Microsoft.Extensions.Time.Testing;

@@ -1,5 +1,3 @@
-using ControlPlane.Api.Documents;
-
 namespace ControlPlane.Tests.ApiServer.Security;
 
 public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixture>

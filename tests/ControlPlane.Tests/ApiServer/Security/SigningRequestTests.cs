@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
 

@@ -1,5 +1,4 @@
 using System.Text;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Harness;
 using ControlPlane.Store;

@@ -1,11 +1,8 @@
 using System.Text;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Compact;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Storage;

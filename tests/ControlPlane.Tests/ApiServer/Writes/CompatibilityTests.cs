@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Storage;

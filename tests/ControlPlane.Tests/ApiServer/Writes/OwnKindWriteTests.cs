@@ -1,10 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.Workflows;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.ApiServer.Writes;
 

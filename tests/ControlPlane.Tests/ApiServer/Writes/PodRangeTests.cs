@@ -1,7 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Nodes;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Namespaces;

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Jobs;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Events;
 
 namespace ControlPlane.Tests.Client.Events;

@@ -2,7 +2,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Events;
 using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;

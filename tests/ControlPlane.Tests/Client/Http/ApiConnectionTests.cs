@@ -1,5 +1,4 @@
 using System.Net;
-using ControlPlane.Api.Errors;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;

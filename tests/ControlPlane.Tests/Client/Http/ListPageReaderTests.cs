@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Http;
 
 namespace ControlPlane.Tests.Client.Http;

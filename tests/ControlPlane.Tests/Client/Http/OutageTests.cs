@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Net;
-using ControlPlane.Api.Errors;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;

@@ -1,6 +1,3 @@
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
-using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Harness;
 using static ControlPlane.Tests.Client.Informers.ScriptedClient;

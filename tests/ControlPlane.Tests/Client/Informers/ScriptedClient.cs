@@ -2,10 +2,7 @@ using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Threading.Channels;
-using ControlPlane.Api.Clients;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.Client.Informers;
 

@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using ControlPlane.Client;
 using ControlPlane.Client.WorkQueues;
 using CsCheck;
 using Microsoft.Extensions.Time.Testing;

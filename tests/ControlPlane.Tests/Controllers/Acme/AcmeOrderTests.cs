@@ -9,7 +9,6 @@ using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.Controllers.Acme;
 using ControlPlane.Controllers.Ingresses;

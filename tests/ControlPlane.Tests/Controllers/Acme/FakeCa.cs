@@ -3,7 +3,6 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Tests.Controllers.Acme;
 

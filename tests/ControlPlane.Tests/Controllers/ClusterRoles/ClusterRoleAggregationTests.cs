@@ -1,8 +1,6 @@
 using System.Text.Json;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Roles;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.Controllers.ClusterRoles;
 

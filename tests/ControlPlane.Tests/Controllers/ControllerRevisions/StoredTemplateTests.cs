@@ -8,7 +8,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.DaemonSets;
 using ControlPlane.Controllers.Deployments;
 using ControlPlane.Controllers.StatefulSets;

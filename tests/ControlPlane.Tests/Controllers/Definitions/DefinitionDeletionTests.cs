@@ -3,7 +3,6 @@ using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Events;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Definitions;

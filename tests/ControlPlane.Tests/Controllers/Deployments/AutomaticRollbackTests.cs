@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Views;

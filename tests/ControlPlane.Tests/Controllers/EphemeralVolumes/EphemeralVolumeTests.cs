@@ -2,7 +2,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.EphemeralVolumes;
-using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Placement.Constraints;
 using ControlPlane.Scheduling.Constraints;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.InMemory;

@@ -1,9 +1,8 @@
 using System.Text;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
+using ControlPlane.Cli.Jobs;
 using ControlPlane.Controllers.Jobs;
-using ControlPlane.Health.Jobs;
 using ControlPlane.Tests.Controllers.Scheduling;
 
 namespace ControlPlane.Tests.Controllers.Jobs;

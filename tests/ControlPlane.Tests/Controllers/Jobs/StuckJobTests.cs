@@ -3,7 +3,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
-using ControlPlane.Apps.Jobs;
+using ControlPlane.Cli.Jobs;
 using ControlPlane.Client.Events;
 using ControlPlane.Controllers.Jobs;
 using ControlPlane.Controllers.Runtime;

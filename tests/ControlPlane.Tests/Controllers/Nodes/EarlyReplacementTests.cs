@@ -4,7 +4,6 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.ReplicaSets;
 using ControlPlane.Controllers.Services;

@@ -1,10 +1,9 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Events;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduler;
 using ControlPlane.Tests.Agent;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.InMemory;

@@ -1,10 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Resources;
 using ControlPlane.Plugin;
 using static ControlPlane.Tests.Controllers.Plugins.PluginRig;
 

@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Controllers.Runtime.Plugins;

@@ -2,7 +2,6 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 using static ControlPlane.Tests.Controllers.Plugins.PluginRig;
 
 namespace ControlPlane.Tests.Controllers.Plugins;

@@ -1,9 +1,7 @@
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ResourceQuotas;
 using ControlPlane.Api.Kinds.ServiceAccounts;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Resources;
 using static ControlPlane.Tests.Controllers.Plugins.PluginRig;
 
 namespace ControlPlane.Tests.Controllers.Plugins;

@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Runtime.Plugins;
 using ControlPlane.Harness;

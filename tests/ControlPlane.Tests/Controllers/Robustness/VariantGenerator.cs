@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Tests.Controllers.Robustness;

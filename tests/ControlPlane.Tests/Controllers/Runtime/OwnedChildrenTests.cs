@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Runtime.Plugins;
 using ControlPlane.Harness;

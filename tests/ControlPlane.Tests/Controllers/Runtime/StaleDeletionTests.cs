@@ -1,9 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.Controllers.PersistentVolumes;
 

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
-using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Placement.Constraints;
 using ControlPlane.Scheduling.Holds;
 using ControlPlane.Scheduling.State;
 

@@ -1,10 +1,8 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.ReplicaSets;
 using ControlPlane.Scheduling.State;
 

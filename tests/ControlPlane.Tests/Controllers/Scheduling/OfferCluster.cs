@@ -1,11 +1,10 @@
-using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduler;
 using ControlPlane.Harness;
 using ControlPlane.Tests.InMemory;
 

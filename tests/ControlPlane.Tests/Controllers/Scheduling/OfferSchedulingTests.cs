@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Nodes;
@@ -216,7 +215,7 @@ public sealed class OfferSchedulingTests : IAsyncDisposable
         var bound = await Task.WhenAll(names.Select(_cluster.BoundAsync));
         Assert.Equal([19000, 19002, 19003, 19004], bound.Select(pod => pod.Spec.Containers[0].Ports[0].HostPort));
         Assert.Equal(["0", "1", "2", "3"], bound.Select(pod => pod.Metadata.Annotations![Pod.GpusAnnotation]).Order());
-        Assert.Equal(DynamicPorts.Count, ControlPlane.Scheduler.Columns.NodeTable.DynamicPortCount);
+        Assert.Equal(DynamicPorts.Count, ControlPlane.Placement.Columns.NodeTable.DynamicPortCount);
     }
 
     private static OfferResponse TaskOf(int cpu) => new([Given.PodDocument("task", Given.Requesting($"{cpu}"))]);

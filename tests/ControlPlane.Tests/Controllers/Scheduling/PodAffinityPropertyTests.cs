@@ -1,4 +1,3 @@
-using ControlPlane.Api.Resources;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;

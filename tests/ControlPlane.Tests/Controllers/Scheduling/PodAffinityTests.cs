@@ -1,5 +1,4 @@
-using ControlPlane.Api.Resources;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.State;
 using ControlPlane.Scheduling.Status;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Columns;
+using ControlPlane.Placement.Columns;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
@@ -56,7 +56,7 @@ public sealed class PodClassesTests
         Assert.False(ClassOf("{'containers':[{'resources':{'requests':{'memory':'1'}}}]}").IsSpreading);
     }
 
-    private ControlPlane.Scheduler.Rounds.PodClass ClassOf(string spec) =>
+    private ControlPlane.Placement.Rounds.PodClass ClassOf(string spec) =>
         _classes.Of(Given.Pod("p", spec).As<ControlPlane.Api.Kinds.Pods.Pod>());
 
     private static string Affinity(string how, string value) =>

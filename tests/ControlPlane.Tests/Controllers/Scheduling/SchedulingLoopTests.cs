@@ -1,6 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
@@ -11,7 +9,7 @@ using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Views;
 using ControlPlane.Client.Events;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduler;
 using ControlPlane.Harness;
 using ControlPlane.Scheduling.Constraints;
 using ControlPlane.Tests.InMemory;

@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.Scheduling.State;
 using ControlPlane.Scheduling.Status;
 

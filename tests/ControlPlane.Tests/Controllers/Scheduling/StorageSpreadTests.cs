@@ -1,7 +1,6 @@
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Planning;
 using ControlPlane.Tests.Controllers.Scheduling.Preemption;
 

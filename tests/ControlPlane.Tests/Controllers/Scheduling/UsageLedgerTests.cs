@@ -1,4 +1,3 @@
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Tests.Controllers.Scheduling.Preemption;
 

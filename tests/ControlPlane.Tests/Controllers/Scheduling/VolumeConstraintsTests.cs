@@ -2,8 +2,7 @@ using System.Text;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
-using ControlPlane.Api.Resources;
-using ControlPlane.Scheduler.Rounds;
+using ControlPlane.Placement.Rounds;
 using ControlPlane.Scheduling.Constraints;
 using ControlPlane.Scheduling.State;
 

@@ -2,7 +2,6 @@ using System.Text;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Services;

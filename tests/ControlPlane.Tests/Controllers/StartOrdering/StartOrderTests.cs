@@ -1,12 +1,9 @@
 using System.Text.Json;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.StartOrdering;
 using ControlPlane.Tests.Agent.Runtimes;
 using ControlPlane.Tests.InMemory;

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Controllers.StatefulSets;
 using ControlPlane.Tests.Agent.Runtimes;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Etcd.Client;
-using ControlPlane.Platform;
 using Grpc.Core;
 
 namespace ControlPlane.Tests.Etcd.Client;

@@ -1,8 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Objects;
 using ControlPlane.Tests.ApiServer.Writes;
 

@@ -1,4 +1,3 @@
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Tests.Health.Objects;

@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Objects;
 using ControlPlane.Health.Problems;
 using ControlPlane.Tests.Controllers.Scheduling;

@@ -1,5 +1,4 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Health.Objects;
 using ControlPlane.Health.Problems;
 using static ControlPlane.Tests.Health.Objects.GivenItems;

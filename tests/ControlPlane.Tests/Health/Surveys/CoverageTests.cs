@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using ControlPlane.Doctor;
+using ControlPlane.Cli.Doctor;
 using ControlPlane.Harness;
 using ControlPlane.Health.Surveys;
 

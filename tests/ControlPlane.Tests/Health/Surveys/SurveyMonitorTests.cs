@@ -1,7 +1,6 @@
 using ControlPlane.Harness;
 using ControlPlane.Health.Problems;
 using ControlPlane.Health.Surveys;
-using ControlPlane.Platform;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Net;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;

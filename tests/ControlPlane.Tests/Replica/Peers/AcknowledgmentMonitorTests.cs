@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Harness;
-using ControlPlane.Platform;
 using ControlPlane.Replica.Peers;
 
 namespace ControlPlane.Tests.Replica.Peers;

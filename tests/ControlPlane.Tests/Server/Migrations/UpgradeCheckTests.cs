@@ -1,12 +1,10 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.ApiServer.Administration;
-using ControlPlane.Platform;
+using ControlPlane.Cli.Setup;
 using ControlPlane.Replica;
 using ControlPlane.Server.Migrations;
-using ControlPlane.Setup;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.InMemory;
 

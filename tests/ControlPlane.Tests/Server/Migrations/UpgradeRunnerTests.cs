@@ -1,14 +1,12 @@
-using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Health.Surveys;
-using ControlPlane.Platform;
 using ControlPlane.Replica;
 using ControlPlane.Server.Migrations;
 using ControlPlane.Tests.ApiServer.Writes;

@@ -1,14 +1,11 @@
 using System.Net;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Namespaces;
-using ControlPlane.Api.Resources;
-using ControlPlane.Commands.Membership;
+using ControlPlane.Cli.Notifications;
 using ControlPlane.Health.Problems;
 using ControlPlane.Health.Surveys;
-using ControlPlane.Platform;
 using ControlPlane.Server.Notifications;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.Health.Surveys;

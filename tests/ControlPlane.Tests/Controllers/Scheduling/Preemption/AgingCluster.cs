@@ -1,8 +1,7 @@
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
-using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Placement.Preemption;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 

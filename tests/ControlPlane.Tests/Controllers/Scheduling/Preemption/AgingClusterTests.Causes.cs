@@ -1,8 +1,6 @@
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Health.Jobs;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;

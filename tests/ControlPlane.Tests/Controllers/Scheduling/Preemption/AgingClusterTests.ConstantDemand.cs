@@ -1,4 +1,4 @@
-using ControlPlane.Scheduler.Preemption;
+using ControlPlane.Placement.Preemption;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 

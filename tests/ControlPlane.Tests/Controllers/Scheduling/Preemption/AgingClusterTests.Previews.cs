@@ -1,5 +1,5 @@
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduler;
 using ControlPlane.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;

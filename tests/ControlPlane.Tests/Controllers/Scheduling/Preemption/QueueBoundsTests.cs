@@ -1,5 +1,3 @@
-using ControlPlane.Api.Clients;
-
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
 /// <summary>The writes that could get around a queue's limit or maximum.</summary>

@@ -1,5 +1,4 @@
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Scheduling.State;
 

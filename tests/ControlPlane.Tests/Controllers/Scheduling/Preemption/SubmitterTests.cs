@@ -1,15 +1,11 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.QueueUsages;
-using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Authentication;
-using ControlPlane.Client;
 using ControlPlane.Controllers.Jobs;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;

@@ -1,0 +1,48 @@
+using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Schedules;
+using ControlPlane.Backups.Clusters;
+
+namespace ControlPlane.Backups.Volumes;
+
+/// <summary>What a claim's backup schedule needs now. Its VolumeBackups are the only record of the past.</summary>
+internal sealed record ScheduleState(bool IsDue, bool IsFailing, bool IsStale)
+{
+    /// <summary>Whether the claim has neither a schedule nor a recent backup.</summary>
+    public bool IsMissing { get; private init; }
+
+    /// <summary>Returns the state of a claim without a schedule, which something else may be backing up.</summary>
+    public static ScheduleState OfUnscheduled(IEnumerable<VolumeBackup> backups, DateTimeOffset now) =>
+        new(IsDue: false, IsFailing: false, IsStale: false)
+        {
+            IsMissing = !backups.Any(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded
+                && backup.Metadata.CreationTimestamp > now.AddDays(-7)),
+        };
+
+    /// <param name="createdAt">The claim's creation time. Earlier backups are of another claim with its name.</param>
+    public static ScheduleState Of(
+        string schedule, DateTimeOffset createdAt, IEnumerable<VolumeBackup> backups, DateTimeOffset now)
+    {
+        if (!CronSchedule.TryParse(schedule, out var cron, out _) || cron.Next(now, TimeZoneInfo.Utc) is null)
+        {
+            return new(IsDue: false, IsFailing: true, IsStale: true);
+        }
+
+        // A time in the future comes from a wrong clock, and must not suspend backups.
+        var all = backups.Select(backup => (Start: backup.Metadata.CreationTimestamp, backup.Status))
+            .Where(backup => backup.Start >= createdAt && backup.Start <= now + BackupScheduler.RetryInterval)
+            .OrderBy(backup => (backup.Start, backup.Status.CompletionTime)).ToList();
+        var ended = all.Select(backup => backup.Status).LastOrDefault(status => status.CompletionTime is not null);
+
+        // The schedule may be much younger than the claim.
+        var since = ended is null && all.Count > 0 ? all[0].Start : createdAt;
+        var succeededAt = all.Where(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)
+            .Select(backup => backup.Start).LastOrDefault(since);
+        var isIdle = all.TrueForAll(backup => backup.Status.CompletionTime is not null);
+        var isRetryDue = ended?.Phase == VolumeCopyPhase.Failed
+            && now - ended.CompletionTime >= BackupScheduler.RetryInterval;
+        var isDue = isIdle && (ended is null || now >= Next(all[^1].Start) || isRetryDue);
+        return new(isDue, IsFailing: ended?.Message is [_, ..], IsStale: now > Next(Next(succeededAt)));
+
+        DateTimeOffset? Next(DateTimeOffset? time) => time is { } after ? cron.Next(after, TimeZoneInfo.Utc) : null;
+    }
+}
