@@ -20,7 +20,7 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
 
     private const string WindowsPath = "the mount, because nodes have no Windows paths; use a named volume";
 
-    // A mounted file is not updated in a running container, so a change of this hash replaces the pod.
+    // A running container's files and variables are not updated, so a change of this hash replaces the pod.
     private const string FilesHash = "controlplane.dev/files-hash";
 
     // Compose has no size, and a claim needs one.
@@ -34,7 +34,7 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
 
     private string? ProjectName => variables[ComposeImport.ProjectNameVariable];
 
-    /// <summary>Returns the claims, ConfigMaps and Secrets that the mounts refer to.</summary>
+    /// <summary>Returns the claims, ConfigMaps and Secrets that the mounts and the variables refer to.</summary>
     public List<JsonObject> Read(SourceField service)
     {
         foreach (var volume in service["volumes"].Items) ReadVolume(volume);
@@ -52,6 +52,7 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
         foreach (var config in service["configs"].Items) ReadFile(config, project["configs"], isSecret: false);
         var filled = string.Join(',', _filled.Distinct());
         if (filled.Length > 0) main.Pod.Annotations[AgentAnnotations.FillVolumes] = filled;
+        if (new ComposeSecrets(main, service, variables).Extract() is { } values) _manifests.Add(values);
         var files = string.Concat(_manifests.Where(one => !one.Has("spec")).Select(file => file.ToJsonString()));
         if (files.Length > 0) main.Pod.Annotations[FilesHash] = HashOf(files);
         return _manifests;
@@ -205,10 +206,11 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
             volume.ReportLoss($"writes to {source}, which becomes read-only; mount its directory instead");
         }
 
+        // A Secret, because the file may be a key, or have a password.
         var name = NameFor($"{main.Pod.Name}-{target}");
-        AddFile(name, content, isSecret: false);
-        var settings = Map(("name", name), ("defaultMode", ModeOf(path, content)));
-        main.Mount(main.Pod.AddVolume(null, "configMap", settings), target, isReadOnly: true, Key);
+        AddFile(name, content, isSecret: true);
+        var settings = Map(("secretName", name), ("defaultMode", ModeOf(path, content)));
+        main.Mount(main.Pod.AddVolume(null, "secret", settings), target, isReadOnly: true, Key);
     }
 
     private bool TryMountConfiguration(SourceField volume, string source, string target, bool isOverClaim)
@@ -299,13 +301,18 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
         else if (declared["file"].Text is { } file) content = ContentOf(declared, SourceFiles.Beside(use.File, file));
 
         if (text is not null) CheckResolver(declared, "its content", content!);
-        if (content is not null) AddFile(name, content, isSecret);
+        var isConfidential = isSecret || (content is not null && IsConfidential(declared, content));
+        if (isConfidential && !isSecret) name = $"{name}.config";
+        if (content is not null) AddFile(name, content, isConfidential);
         else declared.ReportLoss($"its content is not here; run: kubectl create {type} {name} --from-file={Key}=…");
-        var volume = isSecret ? main.Pod.AddVolume(null, "secret", Map(("secretName", name)))
+        var volume = isConfidential ? main.Pod.AddVolume(null, "secret", Map(("secretName", name)))
             : main.Pod.AddVolume(null, "configMap", Map(("name", name)));
         var target = (use.IsObject ? use["target"].Text : null) ?? declared.Name;
         main.Mount(volume, SlashPath.Combine(isSecret ? "/run/secrets" : "/", target), isReadOnly: true, Key);
     }
+
+    private bool IsConfidential(SourceField config, byte[] content) => config["environment"].Exists
+        || variables.ValuesIn(config["content"]).Any() || content.AsSpan().IndexOf("PRIVATE KEY"u8) >= 0;
 
     private void AddFile(string name, byte[] content, bool isSecret)
     {

@@ -14,12 +14,19 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup, ISe
     private const int SubstitutedCharsMax = 4 << 20;
 
     private readonly HashSet<SourceField> _incomplete = [];
+    private readonly List<(string Path, string Value)> _substituted = [];
     private long _substitutedChars;
 
     public string? this[string name] => lookup(name);
 
     /// <summary>Returns whether the field's value uses a variable that is not set.</summary>
     public bool IsIncomplete(SourceField field) => field.Value is not null && _incomplete.Contains(field);
+
+    /// <summary>Returns the values that were substituted in a field that has been read, or below it.</summary>
+    public IEnumerable<string> ValuesIn(SourceField field) =>
+        from one in _substituted
+        where one.Path == field.Path || one.Path.StartsWith($"{field.Path}[") || one.Path.StartsWith($"{field.Path}.")
+        select one.Value;
 
     public void ReportUnset(string name) => unset.Add(name);
 
@@ -75,7 +82,12 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup, ISe
         }
 
         if (rule.EndsWith('+')) return value is null ? "" : Substitute(field, rest, depth + 1);
-        if (value is not null) return value;
+        if (value is not null)
+        {
+            _substituted.Add((field.Path, value));
+            return value;
+        }
+
         if (rule.EndsWith('-')) return Substitute(field, rest, depth + 1);
         if (rule.EndsWith('?')) throw field.Error($"needs the variable {name} ({rest}); export it, or set it in .env");
         ReportUnset(name);

@@ -27,11 +27,6 @@ internal sealed partial class AuroraImport
     {
         ReadHealthCheck(ReadProcesses(), _job["health_check_config"]);
         _pod.UseHostNetwork();
-        if (_job["role"].Text is { } role and not "root")
-        {
-            _job["role"].ReportLoss($"the user {role}; set its ID as securityContext.runAsUser, or it may run as root");
-        }
-
         foreach (var constraint in _job["constraints"].Members) ReadConstraint(constraint);
         _job["tier"].LeaveOut("apply it to a namespace whose queue has the tier that you want");
         if (_job["announce"].Exists) AddPort(_job["announce"]["primary_port"].Text ?? "http");
@@ -109,6 +104,7 @@ internal sealed partial class AuroraImport
         if (image.IsObject) image = image["docker"].Or(image);
         var container = _pod.AddContainer(
             name, image.IsObject ? $"{image["name"].Required}:{image["tag"].Required}" : image.Text, isInit);
+        if (_job["role"].Text != "root") container.SetUser(_job["role"]);
         container.ReadImageOptions(settings, _job["secrets"]);
         container.ReadVolumes(settings["volumes"], _job["secrets"]);
         // The resources are those of the whole task, so only one container requests them.

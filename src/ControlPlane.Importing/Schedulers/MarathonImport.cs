@@ -155,7 +155,11 @@ internal static class MarathonImport
     private static JsonObject ToWorkload(ImportedPod pod, SourceField item, SourceField instances, SourceField upgrade)
     {
         var workload = pod.ToWorkload(pod.Claims.Count > 0 ? "StatefulSet" : "Deployment", instances.Integer ?? 1);
-        foreach (var label in item["labels"].Members) workload.Annotate(label.Name, label.Value, label);
+        foreach (var label in item["labels"].Members.Where(label => !MarathonAccess.IsConfidential(label.Name)))
+        {
+            workload.Annotate(label.Name, label.Value, label);
+        }
+
         if (pod.Claims.Count > 0 || !upgrade.Exists) return workload;
         var unavailable = Math.Floor(100 - 100 * (upgrade["minimumHealthCapacity"].Number ?? 1));
         var surge = Math.Ceiling(100 * (upgrade["maximumOverCapacity"].Number ?? 1));

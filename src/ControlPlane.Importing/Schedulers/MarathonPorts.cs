@@ -91,22 +91,44 @@ internal sealed class MarathonPorts(ImportedPod pod, bool isHostNetwork)
         return (JsonNode?)port?.Number ?? (container.Json.GetElementIndex() == 0 ? port?.Name : null);
     }
 
-    /// <summary>Returns the Service, and an Ingress for marathon-lb's virtual hosts.</summary>
+    /// <summary>Returns the Service, and Ingresses for marathon-lb's virtual hosts, with their Secrets.</summary>
     public IEnumerable<JsonObject> ToManifests(SourceField labels)
     {
         if (Count == 0) yield break;
         yield return pod.ToService(pod.Name, _servicePorts);
-        var rules = ListOf(_ports.SelectMany((port, index) => Values($"HAPROXY_{index}_VHOST").Select(host => Map(
-            ("host", host.ToLowerInvariant()),
-            ("http.paths", ListOf(Values($"HAPROXY_{index}_PATH").Where(path => path[0] == '/').DefaultIfEmpty("/")
-                .Select(path => Map(("path", path), ("pathType", "Prefix"), ("backend.service.name", pod.Name),
-                    ("backend.service.port.name", port.Name)))))))
-            .Where(rule => IsHostName(rule.Text("host"), labels[$"HAPROXY_{index}_VHOST"]))));
-        if (rules is null) yield break;
-        labels.Warn("the Ingress has the hosts and paths; other HAPROXY labels, such as AUTH, have no effect");
-        yield return NewManifest("networking.k8s.io/v1", "Ingress", pod.Name, Map(("rules", rules)));
+        var sites =
+            from one in _ports.Index()
+            let rules = RulesOf(labels, one.Index)
+            where rules.Count > 0
+            select (one.Item.Name, Rules: rules,
+                Access: new MarathonAccess(labels, one.Index, $"{pod.Name}-{one.Item.Name}-auth"));
 
-        string[] Values(string key) => labels[key].Text?.Split([',', ' '], StringSplitOptions.RemoveEmptyEntries) ?? [];
+        // Access rules apply to a whole Ingress. The first has the app's name, and so replaces an earlier import's.
+        foreach (var (index, alike) in sites.GroupBy(site => site.Access.Annotations.ToJsonString()).Index())
+        {
+            var (portName, _, access) = alike.First();
+            if (access.Secret is { } secret) yield return secret;
+            var name = index == 0 ? pod.Name : $"{pod.Name}-{portName}";
+            var spec = Map(("rules", ListOf(alike.SelectMany(site => site.Rules))));
+            yield return NewManifest("networking.k8s.io/v1", "Ingress", name, spec)
+                .Set("metadata.annotations", access.Annotations.Count > 0 ? access.Annotations : null);
+        }
+    }
+
+    private List<JsonObject> RulesOf(SourceField labels, int index)
+    {
+        var hosts = labels[$"HAPROXY_{index}_VHOST"];
+        var paths = MarathonAccess.WordsOf(labels[$"HAPROXY_{index}_PATH"]).Where(path => path[0] == '/');
+        return
+        [
+            .. from host in MarathonAccess.WordsOf(hosts)
+               where IsHostName(host.ToLowerInvariant(), hosts)
+               select Map(
+                   ("host", host.ToLowerInvariant()), ("http.paths", ListOf(paths.DefaultIfEmpty("/").Select(PathOf)))),
+        ];
+
+        JsonObject PathOf(string path) => Map(("path", path), ("pathType", "Prefix"),
+            ("backend.service.name", pod.Name), ("backend.service.port.name", _ports[index].Name));
     }
 
     private static bool IsHostName(string host, SourceField label)

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
@@ -30,7 +31,7 @@ public sealed class ComposeTests : IDisposable
         File.WriteAllText(_scratch["one.env"], "U=1\nHIDDEN=f\nS=file\nW=file\n");
         File.WriteAllText(_scratch["two.env"], "V=${U}\nT=${S}\nY=${W}\nU=2\nZ=$U\n");
         File.WriteAllText(_scratch["raw.env"], "P=pa$word\n# note\n  Q=\"a\" #b \n");
-        var pod = PodOf("a", Import("""
+        var manifests = Import("""
             name: shop
             services:
               a:
@@ -44,14 +45,45 @@ public sealed class ComposeTests : IDisposable
             """, """
             services:
               a: {command: , user: , environment: {B: }, extra_hosts: {g: 192.0.2.1}, volumes: ["new:/d:ro"]}
-            """));
+            """);
+        var pod = PodOf("a", manifests);
         var main = pod.Items("spec", "containers").Single();
         Assert.Equal(["N=shop", "P=pa$word", "Q=\"a\" #b ", "S=file", "T=shell", "U=2", "V=1", "W=own", "Y=own", "Z=2"],
-            main.Items("env").Select(one => $"{one["name"]}={one["value"]}").Order(StringComparer.Ordinal));
+            ImportedValues.LinesOf(main, manifests).Order(StringComparer.Ordinal));
         Assert.Equal((false, 1L), (main.Has("args"), main.Number("securityContext", "runAsUser")));
         Assert.Equal(["h", "g"], pod.Items("spec", "hostAliases").Single().Texts("hostnames"));
         Assert.Equal("new", pod.Items("spec", "volumes").Single().Text("persistentVolumeClaim", "claimName"));
         Assert.DoesNotContain(_warnings, warning => warning.Contains("none.env"));
+    }
+
+    [Fact]
+    public void Only_Secrets_have_the_values_of_variables_and_mounted_keys()
+    {
+        File.WriteAllText(_scratch[".env"], "PASSWORD='hunter2$$(A)'\n");
+        File.WriteAllText(_scratch["app.env"], "api.token=hunter3\n");
+        File.WriteAllText(_scratch["server.key"], "-----BEGIN PRIVATE KEY-----\nhunter4\n");
+        var manifests = Import("""
+            services:
+              a:
+                image: i
+                command: serve --password=${PASSWORD} --port 80
+                env_file: app.env
+                environment: {URL: "db://${PASSWORD}@db", LITERAL: hunter5}
+                healthcheck: {test: "ping '${PASSWORD}'", start_period: 5s}
+                volumes: ["./server.key:/server.key:ro"]
+                configs: [key, filled]
+            configs: {key: {file: server.key}, filled: {content: "pass ${PASSWORD}"}}
+            """);
+
+        Assert.All(manifests.Where(one => one.Text("kind") != "Secret"),
+            readable => Assert.DoesNotContain("hunter", readable.ToJsonString()));
+        var main = PodOf("a", manifests).Items("spec", "containers").Single();
+        var values = ImportedValues.Of(main, manifests).ToDictionary();
+        Assert.Equal(["serve", "--password=hunter2$$(A)", "--port", "80"],
+            main.Texts("args").Select(word => VariableExpansion.Expand(word, values)));
+        Assert.Equal("db://hunter2$$(A)@db", values["URL"]);
+        Assert.Equal("hunter3", values["api.token"]);
+        Assert.Equal("ping 'hunter2$$(A)'", values["COMPOSE_HEALTHCHECK"]);
     }
 
     [Fact]
@@ -320,12 +352,13 @@ public sealed class ComposeTests : IDisposable
         File.WriteAllText(_scratch["parts/db.env"], "A=1");
         File.WriteAllText(_scratch["parts/my.cnf"], "x");
 
-        var whole = PodOf("db", ImportPaths(paths));
+        var manifests = ImportPaths(paths);
+        var whole = PodOf("db", manifests);
 
         Assert.DoesNotContain(_warnings, warning => warning.Contains("lost:"));
         var main = whole.Items("spec", "containers").Single();
         Assert.Equal("db:1", main.Text("image"));
-        Assert.Equal(["A=1", "B=2"], main.Items("env").Select(one => $"{one["name"]}={one["value"]}"));
+        Assert.Equal(["A=1", "B=2"], ImportedValues.LinesOf(main, manifests));
         var alone = PodOf("db", ImportPaths(["parts/db.yaml"]));
         Assert.Equal(alone.At("spec", "volumes")!.ToJsonString(), whole.At("spec", "volumes")!.ToJsonString());
     }

@@ -1,6 +1,8 @@
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Harness;
@@ -127,6 +129,49 @@ public sealed class ImporterTests
         Assert.Equal(security, ContainerOf(workload)["securityContext"]?.ToJsonString());
     }
 
+    [Fact]
+    public void The_processes_of_an_Aurora_role_do_not_run_as_root()
+    {
+        const string Job = "{role: www, name: a, task: {processes: [{name: one, cmdline: x}, {name: two, cmdline: y}], "
+            + "constraints: [{order: [one, two]}]}}";
+        var spec = Import(YamlDocuments.Read(Job, "input")[0].Root).Manifests[0].Object("spec", "template", "spec");
+        Assert.Equal([true, true], spec.Items("initContainers").Concat(spec.Items("containers"))
+            .Select(container => container.Flag("securityContext", "runAsNonRoot")));
+    }
+
+    [Theory]
+    [InlineData("HAPROXY_GROUP: 'internal,external'", "")]
+    [InlineData("HAPROXY_0_STICKY: 'true'", "")]
+    [InlineData("HAPROXY_GROUP: internal", "denied")]
+    [InlineData("HAPROXY_GROUP: external, HAPROXY_0_GROUP: internal", "denied")]
+    [InlineData("HAPROXY_0_ENABLED: 'false'", "denied")]
+    [InlineData("HAPROXY_0_PATH: '-m reg ^/public'", "denied")]
+    [InlineData("HAPROXY_0_BACKEND_HEAD: 'http-request deny'", "denied")]
+    [InlineData("HAPROXY_0_HTTP_BACKEND_NETWORK_ALLOWED_ACL: 'acl network_allowed src {x}'", "denied")]
+    [InlineData("HAPROXY_0_BACKEND_NETWORK_ALLOWED_ACL: 10.1.0.0/16 10.2.0.1", "allowlist")]
+    [InlineData("HAPROXY_0_AUTH: 'ann:$1$salt$AAAAAAAAAAAAAAAAAAAAAA'", "password secret")]
+    [InlineData("HAPROXY_0_AUTH: 'ann:$6$salt$AAAAAAAAAAAAAAAAAAAAAA'", "password")]
+    public void A_Marathon_site_is_no_more_open_than_its_labels_make_it(string labels, string expected)
+    {
+        var app = "{id: a, cmd: x, ports: [0, 0], labels: {HAPROXY_0_VHOST: a.test, HAPROXY_1_VHOST: b.test, "
+            + $"HAPROXY_1_GROUP: external, {labels}}}}}";
+        var result = Import(YamlDocuments.Read(app, "input")[0].Root);
+        Assert.Empty(result.Errors);
+        var ingresses = result.Manifests.FindAll(one => one.Text("kind") == "Ingress");
+        var policy = IngressPolicy.Of(ingresses[0].Deserialize(IngressView.TypeInfo)!);
+        Assert.Empty(policy.Denials);
+        string?[] rules =
+        [
+            policy.Denylist is [_, _] ? "denied" : null, policy.Allowlist is [_, _] ? "allowlist" : null,
+            policy.BasicAuth is null ? null : "password",
+            result.Manifests.Exists(one => one.Text("kind") == "Secret") ? "secret" : null,
+        ];
+        Assert.Equal(expected, string.Join(' ', rules.OfType<string>()));
+        Assert.Equal("a", ingresses[0].Text("metadata", "name"));
+        Assert.Null(ingresses[^1].At("metadata", "annotations"));
+        Assert.DoesNotContain("$salt", result.Yaml);
+    }
+
     [Theory]
     [InlineData("2100-03-11T17:25:00Z", "America/Los_Angeles", "2100-03-12T01:25:00Z")]
     [InlineData("2100-07-11T17:25:00.000+02:00", "PST", "2100-07-12T00:25:00Z")]
@@ -175,10 +220,10 @@ public sealed class ImporterTests
         Assert.Empty(importer.Errors);
         Assert.Contains(importer.Warnings, line => line.Contains("package.json: left out"));
         Assert.Equal(File.ReadAllText(scratch["base"]),
-            manifests.First(manifest => manifest.Text("kind") == "ConfigMap").Text("data", "content"));
+            ImportedValues.Decode(manifests.First(one => one.Text("kind") == "Secret").Text("data", "content")));
         Assert.Equal("i:7", ContainerOf(manifests[^1]).Text("image"));
         Assert.Equal(["TAG=7", "C=7\n", "D=$TAG\n#", "E=", "A=base", "B=override"],
-            ContainerOf(manifests[^1]).Items("env").Select(variable => $"{variable["name"]}={variable["value"]}"));
+            ImportedValues.LinesOf(ContainerOf(manifests[^1]), manifests));
     }
 
     private static JsonObject ContainerOf(JsonNode workload) =>
