@@ -17,12 +17,6 @@ public enum AgentRuntime
     /// <summary>Runs pods as host processes, unless a pod requests containers.</summary>
     Process,
 
-    /// <summary>
-    /// Like <see cref="Images"/> if the agent can run containers. Otherwise pods that have a command run as host
-    /// processes.
-    /// </summary>
-    Auto,
-
     /// <summary>Runs pods as containers with the built-in runtime, unless a pod requests host processes.</summary>
     Images,
 

@@ -298,18 +298,13 @@ internal sealed class HostAgentBuilder(
         store.CleanUpStaging();
         var registries = new RegistryClient(CreateRegistryInvoker(), options.Registries, _time);
         var puller = new ImagePuller(store, registries);
-        var use = options.Runtime switch
-        {
-            AgentRuntime.Images => ImageUse.Always,
-            AgentRuntime.Auto => ImageUse.WherePossible,
-            _ => ImageUse.Never,
-        };
-        if (use != ImageUse.Never && AppArmorProfile.EnsureLoaded() is { } problem)
+        var defaultsToImages = options.Runtime == AgentRuntime.Images;
+        if (defaultsToImages && AppArmorProfile.EnsureLoaded() is { } problem)
         {
             _logger.LogWarning("the host's AppArmor profiles may confine programs in images: {Problem}", problem);
         }
 
-        var choice = new RuntimeChoice(use, new Lazy<string?>(ContainerSupport.UnsupportedReason));
+        var choice = new RuntimeChoice(defaultsToImages, new Lazy<string?>(ContainerSupport.UnsupportedReason));
         var images = new PodImages(puller, host.Sources, host.Journal, _time);
         return new NativeContainers(choice, store, images, host.Journal);
     }
@@ -324,7 +319,7 @@ internal sealed class HostAgentBuilder(
         var runtime = options.Runtime switch
         {
             AgentRuntime.Oci => "oci",
-            AgentRuntime.Auto or AgentRuntime.Images when ContainerSupport.UnsupportedReason() is null => "images",
+            AgentRuntime.Images when ContainerSupport.UnsupportedReason() is null => "images",
             _ => "process",
         };
 

@@ -52,9 +52,9 @@ public static class Rootless
         if (whyNoNamespace is not null)
         {
             lines.Add($"No images and no volumes, only host processes: {whyNoNamespace}.");
+            if (runtime is AgentRuntime.Images) lines.Add($"A pod fails unless you {RuntimeChoice.HostRemedy}");
         }
-        else if (runtime is AgentRuntime.Auto or AgentRuntime.Images
-            && ContainerSupport.UnsupportedReason() is { } missing)
+        else if (runtime is AgentRuntime.Images && ContainerSupport.UnsupportedReason() is { } missing)
         {
             lines.Add(missing);
         }

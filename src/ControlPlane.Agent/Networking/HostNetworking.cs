@@ -267,6 +267,7 @@ internal sealed class HostNetworking(
             throw new PodSandboxException($"this node has no spec.podCIDR; {ClusterRanges.ExhaustedRemedy}");
         }
 
+        Policies.RequireUnselected(pod, "it gives pods no network of their own; run the agent as root on the host");
         _warning = "Pods share the host's network, so their ports can conflict. "
             + $"The agent cannot create network namespaces: {_networks.UnsupportedReason}.";
         if (isFirst) journal.RecordEvent(pod, container, "Warning", "NetworkMissing", _warning);

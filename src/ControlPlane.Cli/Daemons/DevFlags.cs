@@ -35,8 +35,8 @@ internal static class DevFlags
 
     public static readonly Setting<bool> UserNamespace = Table.Switch(
         "user-namespace",
-        "Without root, run in a user namespace, so that pods can use images and volumes. If false, pods run as host "
-            + "processes and can use setuid binaries such as sudo.",
+        "Without root, run in a user namespace, so that pods can use images and volumes. If false, only host "
+            + "processes run, and they can use setuid binaries such as sudo.",
         byDefault: "true");
 
     public static readonly Setting<IPEndPoint> IngressListen = Table.Listen(

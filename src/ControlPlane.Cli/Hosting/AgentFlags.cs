@@ -78,12 +78,11 @@ internal static class AgentFlags
         "Taints to add when the node first registers, such as team=a:NoSchedule.", NodeFlagParser.ParseTaints);
 
     public static readonly Setting<(AgentRuntime Kind, string? Socket)> Runtime = Table.Add(
-        "runtime", "auto|images|process|oci",
-        "Whether pods run as containers or as host processes. `auto` uses containers if the agent can run "
-            + "images, which needs root, and otherwise runs a pod's command on the host. The annotation "
-            + "controlplane.dev/runtime overrides this, except with `oci` or `oci:SOCKET`, which run all pods in "
-            + "containerd.",
-        ParseRuntime, byDefault: "auto");
+        "runtime", "images|process|oci",
+        "Whether pods run as containers or as host processes. With `images`, a pod fails if the agent cannot run its "
+            + "image. The annotation controlplane.dev/runtime overrides this, except with `oci` or `oci:SOCKET`, "
+            + "which run all pods in containerd.",
+        ParseRuntime, byDefault: "images");
 
     public static readonly Setting<RegistryAddresses> Registries = Table.Add(
         "registries", "NAME=URL,…",
@@ -122,11 +121,10 @@ internal static class AgentFlags
 
     private static (AgentRuntime Kind, string? Socket) ParseRuntime(string text) => text.Split(':', 2) switch
     {
-        ["auto"] => (AgentRuntime.Auto, null),
-        ["images"] => (AgentRuntime.Images, null),
+        ["images" or "auto"] => (AgentRuntime.Images, null),
         ["process"] => (AgentRuntime.Process, null),
         ["oci"] => (AgentRuntime.Oci, null),
         ["oci", { Length: > 0 } socket] => (AgentRuntime.Oci, socket),
-        _ => throw new FormatException("expected auto, images, process, oci or oci:SOCKET"),
+        _ => throw new FormatException("expected images, process, oci or oci:SOCKET"),
     };
 }

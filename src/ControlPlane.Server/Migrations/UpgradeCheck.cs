@@ -23,6 +23,7 @@ internal static class UpgradeCheck
     [
         .. SwitchEffects.OfNetwork,
         .. SwitchEffects.OfWorkloads,
+        .. ProtectionEffects.All,
         new(_ => true, all => all.Plugins.Where(one => !one.Current.CanRun).Select(one => $"plug-in {one.Name}"),
             "a build of release 0.3 or earlier no longer starts, and writes to the kinds that it validates fail",
             "build it again with `controlplane plugin add`"),

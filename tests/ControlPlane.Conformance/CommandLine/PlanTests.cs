@@ -42,7 +42,7 @@ public sealed class PlanTests
         // The server warns about the template and again about the dry-run pod. The user sees the warning once.
         var before = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
             ["plan", "-f", file, "--kubeconfig", scratch["data/kubeconfig"]]);
-        Assert.Single(before.Error.Split('\n'), line => line.Contains(".hostUsers: has no effect"));
+        Assert.Single(before.Error.Split('\n'), line => line.Contains(".hostUsers: the container will not start"));
 
         await RunAsync("apply", "-f", file);
         await Eventually.BecomesAsync(RunningAsync, nodes => nodes == "2 2");

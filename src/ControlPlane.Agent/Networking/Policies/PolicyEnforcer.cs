@@ -3,6 +3,7 @@ using System.Text.Json;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.State;
+using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
 
@@ -71,13 +72,32 @@ internal sealed class PolicyEnforcer(
 
     /// <param name="isAdopted">Whether the pod is already running, so that the kernel still has its rules.</param>
     /// <exception cref="NetlinkException">The update failed, so the pod must not start.</exception>
+    /// <exception cref="ConfigurationMissingException">A policy selects it, and the kernel enforces none.</exception>
     public void AddPod(Pod pod, IPAddress address, bool isAdopted)
     {
         _needed.TrySetResult();
         lock (_lock)
         {
             _localByUid[pod.Metadata.Uid] = PolicyInputs.WithAddress(pod, address);
-            if (!isAdopted) Write();
+            if (isAdopted) return;
+            Write();
+            if (Warning is not null) RequireUnselected(pod, "its kernel has no nf_tables; load that module");
+        }
+    }
+
+    /// <summary>Keeps a pod from starting if a policy selects it, for a node that cannot enforce policies.</summary>
+    /// <param name="obstacle">Why the node cannot, and what to do about it.</param>
+    /// <exception cref="ConfigurationMissingException">A policy selects the pod.</exception>
+    public void RequireUnselected(Pod pod, string obstacle)
+    {
+        lock (_lock)
+        {
+            var selecting = (_inputs ??= _cache.Policies)?.Policies.FirstOrDefault(policy =>
+                policy.Metadata.Namespace == pod.Metadata.Namespace
+                && policy.Spec.PodSelector?.Matches(pod.Metadata.Labels) != false);
+            if (selecting is null) return;
+            throw new ConfigurationMissingException($"the NetworkPolicy {selecting.Metadata.Name} selects this pod, "
+                + $"and node {node} cannot enforce it: {obstacle}, or delete the policy");
         }
     }
 

@@ -90,6 +90,7 @@ internal sealed class OciRuntime : IHostRuntime
         var directory = DirectoryOf(pod);
         try
         {
+            StartRequirements.Check(pod, specification);
             directory.Create();
             var image = await _images.FindForRunAsync(pod, container, attempt);
             if (attempt == 0 && pod.Spec.HostNetwork != true)

@@ -12,7 +12,7 @@ internal static class ContainerSupport
 
     /// <summary>Returns a sentence explaining what is missing, or null if containers are supported.</summary>
     /// <remarks>
-    /// Only permanent failures count: a transient lack of memory must not make pods fall back to host processes.
+    /// Only permanent failures count: a transient lack of memory must not make every later pod fail.
     /// </remarks>
     public static string? UnsupportedReason() => Native.EffectiveUserId() != 0
         ? "This agent cannot run images: it was started without root. Start it with sudo."

@@ -38,20 +38,16 @@ internal sealed class NativeContainers(
     public async Task<StoredImage?> FindAsync(Pod pod, int container, int attempt)
     {
         // Ephemeral containers always use their image, since it contains their tools.
-        if (!pod.Spec.IsEphemeral(container) && !choice.RunsImages(pod))
-        {
-            if (choice.IsFallback(pod)) Warning = choice.UnsupportedReason;
-            return null;
-        }
-
+        var isEphemeral = pod.Spec.IsEphemeral(container);
+        if (!isEphemeral && !choice.StartsImages(pod)) return null;
         if (choice.UnsupportedReason is { } missing)
         {
             Warning = missing;
-            var advice = RuntimeChoice.HintFor(pod, container);
             throw new CannotRunException(
-                $"{missing} {(advice.Length > 0 ? advice : "Or set `command` to an executable on this host.")}");
+                $"{missing} Or, to run the pod's `command` on the host itself, {RuntimeChoice.HostRemedy}");
         }
 
+        if (!isEphemeral) choice.Forget(pod);
         var isInMemory = _isInMemory.Value;
         var image = await images.FindForRunAsync(pod, container, attempt, RuntimeChoice.HintFor(pod, container));
         if (!isInMemory) return image;

@@ -93,6 +93,8 @@ internal sealed class ProcessRuntime : IHostRuntime
         var specification = pod.Spec.ContainerAt(container);
         try
         {
+            StartRequirements.Check(pod, specification);
+
             // Reject other handlers, since the pod would run without the isolation that it requested.
             var wanted = pod.Spec.RuntimeClassName;
             if (RuntimeClassAdmission.HandlerOf(pod.Metadata, wanted) is not ("" or "runc" or "crun"))
@@ -106,7 +108,7 @@ internal sealed class ProcessRuntime : IHostRuntime
             report = WithMessage(report, pod, directory);
             var image = _images is null ? null : await _images.FindAsync(pod, container, attempt);
             var networking = _images?.RunsImages(pod) == true ? _network : null;
-            if (attempt == 0 && networking?.HasOwnNetwork(pod) == true)
+            if (attempt == 0 && networking is not null && pod.Spec.HostNetwork != true)
             {
                 await networking.Policies.WaitUntilKnownAsync(cancellationToken);
             }
@@ -363,7 +365,7 @@ internal sealed class ProcessRuntime : IHostRuntime
 
         return new PodInput.Started(container, attempt, _time.GetUtcNow())
         {
-            ImageIgnoredReason = _images?.Choice.ReasonFor(pod) ?? "",
+            ImageIgnoredReason = _images is null ? "" : RuntimeChoice.ReasonFor(pod),
         };
     }
 

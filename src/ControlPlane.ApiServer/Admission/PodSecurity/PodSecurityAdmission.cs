@@ -19,7 +19,7 @@ internal sealed class PodSecurityAdmission : AdmissionPlugin
     // A status patch without its spec still passes Mutate, and the other fast paths cannot change annotations.
     public override bool BlocksFastPath(StoreView view, in AdmissionTarget target) => false;
 
-    // Agents obey this annotation whatever their default runtime is, so it rules out the fallback to host processes.
+    // Agents obey this annotation whatever their default runtime is, so it overrides --runtime process.
     public override void Mutate(AdmissionRequest request)
     {
         if (request.Resource != Pod.Resource || RuntimeOf(request.Object) == "images") return;

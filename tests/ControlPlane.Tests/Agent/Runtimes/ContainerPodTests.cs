@@ -290,7 +290,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task By_default_a_command_runs_in_its_image_and_an_adopted_host_process_pod_keeps_its_runtime()
+    public async Task By_default_a_command_runs_in_its_image_and_an_adopted_host_process_does_from_its_next_start()
     {
         const string Where = "test -e /only-here && echo image || echo machine";
         var data = Directory.CreateTempSubdirectory("agent-").FullName;
@@ -300,10 +300,10 @@ public sealed class ContainerPodTests : IAsyncLifetime
         var end = $"{first.Shared}/end";
         api.AddPod("old", Sh($"{Where}; until rm {end} 2>/dev/null; do sleep 0.05; done; exit 1", "OnFailure",
             main => main["image"] = _image));
-        var address = (string?)(await first.UntilAsync("old", "Running"))["podIP"];
+        await first.UntilAsync("old", "Running");
         await first.Host.DisposeAsync();
 
-        await using var agent = new TestAgent(api, data, options => options with { Runtime = AgentRuntime.Auto });
+        await using var agent = new TestAgent(api, data, options => options with { Runtime = AgentRuntime.Images });
         await agent.Host.StartAsync(default);
         api.AddPod("new", Sh(Where, container: main => main["image"] = _image));
         api.AddPod("absent", Sh(Where, container: main => main["image"] = $"{_image}0"));
@@ -315,9 +315,9 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
         Assert.Equal(0, (int)agent.Pod("old")!["status"]!["containerStatuses"]![0]!["restartCount"]!);
         File.WriteAllText(end, "");
-        var old = await agent.UntilAsync("old", status => State(status)["running"] is not null
+        await agent.UntilAsync("old", status => State(status)["running"] is not null
             && (int?)status["containerStatuses"]![0]!["restartCount"] == 1 && agent.Log("old", 1) != "", "restarted");
-        Assert.Equal(("machine\n", address), (agent.Log("old", 1), (string?)old["podIP"]));
+        Assert.Equal("image\n", agent.Log("old", 1));
     }
 
     [Fact(Explicit = true)]

@@ -50,19 +50,16 @@ public sealed class ContainerStartTests
         Assert.Equal(number, Signals.Parse(name));
 
     [Theory]
-    [InlineData(nameof(ImageUse.WherePossible), null, "", null, true)]
-    [InlineData(nameof(ImageUse.WherePossible), null, "sh", null, true)]
-    [InlineData(nameof(ImageUse.WherePossible), null, "sh", "process", false)]
-    [InlineData(nameof(ImageUse.WherePossible), "no root", "", null, true)]
-    [InlineData(nameof(ImageUse.WherePossible), "no root", "sh", null, false)]
-    [InlineData(nameof(ImageUse.WherePossible), "no root", "sh", "images", true)]
-    [InlineData(nameof(ImageUse.Always), null, "sh", null, true)]
-    [InlineData(nameof(ImageUse.Always), "no root", "sh", null, true)]
-    [InlineData(nameof(ImageUse.Always), null, "", "process", false)]
-    [InlineData(nameof(ImageUse.Never), null, "", null, false)]
-    [InlineData(nameof(ImageUse.Never), null, "", "images", true)]
-    public void A_pod_runs_its_images_according_to_its_annotation_and_the_agent_default(
-        string use, string? missing, string command, string? annotation, bool runs)
+    [InlineData(true, null, "", null, true)]
+    [InlineData(true, null, "sh", null, true)]
+    [InlineData(true, null, "sh", "process", false)]
+    [InlineData(true, "no root", "", null, true)]
+    [InlineData(true, "no root", "sh", null, true)]
+    [InlineData(true, "no root", "sh", "process", false)]
+    [InlineData(false, null, "", null, false)]
+    [InlineData(false, null, "", "images", true)]
+    public void A_pod_starts_on_the_host_only_if_its_annotation_or_the_agent_default_asks_for_that(
+        bool defaultsToImages, string? missing, string command, string? annotation, bool runs)
     {
         var pod = new Pod
         {
@@ -73,7 +70,10 @@ public sealed class ContainerStartTests
             },
             Spec = new() { Containers = [new() { Image = "a", Command = command.Length == 0 ? [] : [command] }] },
         };
-        Assert.Equal(runs, new RuntimeChoice(Enum.Parse<ImageUse>(use), new(() => missing)).RunsImages(pod));
+        var choice = new RuntimeChoice(defaultsToImages, new(() => missing));
+        Assert.Equal(runs, choice.StartsImages(pod));
+        choice.Adopt(pod, ranImages: false);
+        Assert.Equal(runs, choice.StartsImages(pod));
     }
 
     [Theory]

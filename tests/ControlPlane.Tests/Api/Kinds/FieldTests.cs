@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -10,8 +11,8 @@ using ControlPlane.Harness;
 namespace ControlPlane.Tests.Api.Kinds;
 
 /// <summary>
-/// Every field and enum value of every served kind is either listed in <c>FieldLists</c> or produces a documented
-/// warning. <c>FieldLists/kinds.txt</c> describes the format.
+/// Every field and enum value of every served kind is either listed in <c>FieldLists</c> or documented as
+/// a requirement or as a hint, with the warning of that type. <c>FieldLists/kinds.txt</c> describes the format.
 /// </summary>
 public sealed class FieldTests
 {
@@ -33,6 +34,8 @@ public sealed class FieldTests
     private readonly Dictionary<(string, string), Row> _listed = Rows.ToDictionary(row => (row.Type, row.Field));
     private readonly HashSet<Row> _unseen = [.. Rows];
     private readonly SortedSet<string> _failures = [];
+
+    private string RequirementsSection => _manual.Split("### ").Single(part => part.StartsWith("Requirements"));
 
     [Fact]
     public void Each_field_of_each_kind_is_listed_or_produces_a_documented_warning()
@@ -127,11 +130,16 @@ public sealed class FieldTests
             void RequireWarning(JsonNode value, string word)
             {
                 var subject = $"{name}.{field.Name} = {value.ToJsonString()}";
-                if (!WarningsWith(value).Exists(text => text.StartsWith($"{at}: ")))
+                if (WarningsWith(value).Find(text => text.StartsWith($"{at}: ")) is not { } warning)
                 {
-                    _failures.Add($"{subject}: neither listed nor warned about");
+                    _failures.Add($"{subject}: neither listed, nor a PodRequirement, nor a hint with a warning");
+                    return;
                 }
-                else if (!_manual.Contains($"{word}`")) _failures.Add($"{subject}: not in the manual");
+
+                var isRequirement = warning.Contains(PodRequirement.Consequence);
+                var section = isRequirement ? RequirementsSection : _manual.Replace(RequirementsSection, "");
+                if (section.Contains($"{word}`")) return;
+                _failures.Add($"{subject}: not in the manual as a {(isRequirement ? "requirement" : "hint")}");
             }
         }
     }

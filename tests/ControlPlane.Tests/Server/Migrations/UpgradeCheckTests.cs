@@ -15,6 +15,7 @@ public sealed class UpgradeCheckTests
     private const string Nginx = "nginx.ingress.kubernetes.io";
     private const string Class = "IngressClass controlplane spec: {controller: controlplane.dev/ingress}; ";
     private const string Rules = "spec: {ingressClassName: controlplane, rules: [{host: a.test}]}";
+    private const string Limited = "status: {conditions: [{type: ContainersLimited, status: 'True'}]}";
     private const string Running = "spec: {nodeName: n}, status: {phase: Running}, "
         + "metadata: {ownerReferences: [{apiVersion: apps/v1, kind: ReplicaSet, name: set, uid: set}]}";
 
@@ -81,6 +82,21 @@ public sealed class UpgradeCheckTests
 
         StoreSettings(off: null);
         Assert.Empty(await UpgradeCheck.RunAsync(_api, Stop));
+    }
+
+    [Theory]
+    [InlineData($"Node a metadata: {{labels: {{controlplane.dev/runtime: process}}}}, {Limited}; "
+        + "Node b metadata: {labels: {controlplane.dev/runtime: process}}", "node a")]
+    [InlineData("Deployment ns/a spec: {template: {spec: {hostUsers: false, containers: [{name: c}]}}}; "
+        + "Pod ns/b spec: {hostUsers: true, containers: [{name: c}]}", "deployment ns/a")]
+    [InlineData($"Node k {Limited}; Node m; NetworkPolicy ns/all; Pod ns/a spec: {{nodeName: k}}; "
+        + "Pod ns/b spec: {nodeName: m}; Pod other/c spec: {nodeName: k}", "pod ns/a")]
+    public async Task Work_that_runs_without_its_protection_is_named(string objects, string affected)
+    {
+        StoreSettings(off: null);
+        Store(objects);
+        var finding = Assert.Single(await UpgradeCheck.RunAsync(_api, Stop));
+        Assert.StartsWith($"the upgrade affects {affected}: ", finding.Problem);
     }
 
     [Fact]
