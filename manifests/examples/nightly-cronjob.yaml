@@ -1,4 +1,4 @@
-# Runs at 02:30 Berlin time, never concurrently. It is skipped on the night that daylight saving time starts.
+# Runs at 02:30 Berlin time, never concurrently. It runs once also on the nights when the clocks change.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

@@ -41,6 +41,12 @@ public sealed class CronSchedule
     /// <summary>The interval of an <c>@every</c> schedule, or null for a calendar schedule.</summary>
     public TimeSpan? Interval => _every;
 
+    /// <summary>
+    /// Whether it names times of the day, as <c>30 2 * * *</c> does. With <c>*</c> in the minute or the hour, or with
+    /// all hours, it names a frequency instead.
+    /// </summary>
+    internal bool HasFixedTimes { get; private init; }
+
     /// <summary>Parses a schedule.</summary>
     /// <exception cref="FormatException">The schedule is invalid. The message matches Kubernetes'.</exception>
     public static CronSchedule Parse(string text)
@@ -59,12 +65,18 @@ public sealed class CronSchedule
             throw new FormatException(
                 $"expected exactly 5 fields, found {fields.Length}: [{string.Join(' ', fields)}]");
         }
+        var minutes = CronField.Parse(fields[0], CronField.Minutes);
+        var hours = CronField.Parse(fields[1], CronField.Hours);
+        var hasWildcard = (fields[0] + fields[1]).AsSpan().ContainsAny('*', '?');
         return new(
-            CronField.Parse(fields[0], CronField.Minutes),
-            CronField.Parse(fields[1], CronField.Hours),
+            minutes,
+            hours,
             CronField.Parse(fields[2], CronField.DaysOfMonth),
             CronField.Parse(fields[3], CronField.Months),
-            CronField.Parse(fields[4], CronField.DaysOfWeek));
+            CronField.Parse(fields[4], CronField.DaysOfWeek))
+        {
+            HasFixedTimes = !hasWildcard && !Enumerable.Range(0, 24).All(hours.Has),
+        };
     }
 
     /// <summary>Like <see cref="Parse"/>, but also accepts a <see cref="RepeatingInterval"/>.</summary>

@@ -79,7 +79,8 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         var missed = DueSlots.PolicyOf(cronJob.Metadata, cronJob.Spec.ConcurrencyPolicy);
         var last = cronJob.Status.LastScheduleTime;
         if (ClockCorrection.For(plan, cronJob, last, missed, world) is { } corrected) return corrected;
-        var since = DueSlots.Since(last ?? cronJob.Metadata.CreationTimestamp, cronJob.Metadata, missed, world.Now);
+        var since = last ?? cronJob.Metadata.CreationTimestamp;
+        clock = DueSlots.SinceChange(clock, cronJob.Metadata, world.Now);
         var slots = DueSlots.Find(since, cronJob.Spec.StartingDeadlineSeconds, clock, missed, world.Now);
         if (slots.Slot is not { } slot) return null;
         var name = NameOf(cronJob, slot);

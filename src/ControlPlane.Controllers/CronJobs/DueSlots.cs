@@ -27,13 +27,11 @@ internal readonly record struct DueSlots(DateTimeOffset? Slot, bool IsTooLate, b
         return missed == MissedRuns.All && concurrencyPolicy == "Replace" ? MissedRuns.Latest : missed;
     }
 
-    /// <summary>Returns the time after which slots are due. A slot before a change of the schedule is not.</summary>
-    /// <param name="last">The last slot that was started, or else the time of the creation.</param>
-    public static DateTimeOffset Since(DateTimeOffset last, ObjectMeta metadata, MissedRuns missed, DateTimeOffset now)
-    {
-        if (missed != MissedRuns.All || ScheduleChange.TimeOf(metadata) is not { } changed) return last;
-        return changed > last && changed - now <= ClockCorrection.SkewMax ? changed : last;
-    }
+    /// <summary>Applies the last change of the schedule to a clock, unless a wrong clock has recorded it.</summary>
+    public static CronClock SinceChange(CronClock clock, ObjectMeta metadata, DateTimeOffset now) =>
+        ScheduleChange.Of(metadata) is { } change && change.Time - now <= ClockCorrection.SkewMax
+            ? clock.With(change)
+            : clock;
 
     /// <param name="since">Only slots strictly after this time are due.</param>
     public static DueSlots Find(
@@ -47,23 +45,9 @@ internal readonly record struct DueSlots(DateTimeOffset? Slot, bool IsTooLate, b
             return new(oldest, IsTooLate: false, HasManyMissed: false);
         }
 
-        if (LatestIn(clock, since, now) is not { } latest) return default;
+        if (clock.LatestIn(since, now) is not { } latest) return default;
         var isTooLate = deadline is { } limit && now - latest > limit;
         return new(latest, isTooLate, CountExceeds(clock, countedFrom, now));
-    }
-
-    // Searches backward from now in doubling steps, to avoid iterating minute by minute over a year of suspension.
-    private static DateTimeOffset? LatestIn(CronClock clock, DateTimeOffset since, DateTimeOffset now)
-    {
-        for (var step = TimeSpan.FromMinutes(1); ; step *= 2)
-        {
-            var start = Saturating.Add(now, -step);
-            var isAll = start <= since;
-            if (isAll) start = since;
-            DateTimeOffset? latest = null;
-            for (var slot = clock.Next(start); slot <= now; slot = clock.Next(slot.Value)) latest = slot;
-            if (latest is not null || isAll) return latest;
-        }
     }
 
     private static bool CountExceeds(CronClock clock, DateTimeOffset since, DateTimeOffset now)

@@ -67,7 +67,8 @@ public sealed class WorkflowReconciler : IReconciler<Workflow>
         var missed = DueSlots.PolicyOf(workflow.Metadata, policy);
         if (ClockCorrection.For(plan, workflow, last, missed, world) is { } corrected) return corrected;
 
-        var since = DueSlots.Since(last ?? StartOf(workflow), workflow.Metadata, missed, world.Now);
+        var since = last ?? StartOf(workflow);
+        clock = DueSlots.SinceChange(clock, workflow.Metadata, world.Now);
         var slots = DueSlots.Find(since, workflow.Spec.StartingDeadlineSeconds, clock, missed, world.Now);
         if (slots.Slot is not { } slot) return null;
         var name = workflow.RunNameFor(slot);

@@ -73,9 +73,12 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
 
     /// <summary>Returns the future run times, which may be infinite. Empty without a schedule.</summary>
     public IEnumerable<DateTimeOffset> RunsAfter(DateTimeOffset now) =>
+        CreateClock()?.With(ScheduleChange.Of(Item.Metadata)).After(now) ?? [];
+
+    private CronClock? CreateClock() =>
         Item.View is CronJob { Spec.Suspend: not true } cron && TimeZones.TryFind(cron.Spec.TimeZone, out var zone)
             && CronSchedule.TryParse(cron.Spec.Schedule, out var schedule, out _)
-            ? CronClock.Of(cron, schedule, zone).After(now) : (Item.View as Workflow)?.CreateClock()?.After(now) ?? [];
+            ? CronClock.Of(cron, schedule, zone) : (Item.View as Workflow)?.CreateClock();
 
     internal static WorkflowRun? LatestRunIn(IEnumerable<ClusterItem> items) => items.Select(item => item.View)
         .OfType<WorkflowRun>().MaxBy(run => (run.Metadata.CreationTimestamp, run.Metadata.Name));

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Schedules;
@@ -12,8 +13,8 @@ namespace ControlPlane.Api.Kinds.CronJobs;
 public sealed class CronClock(CronSchedule schedule, TimeZoneInfo zone, string? clockChanges, DateTimeOffset anchor)
 {
     /// <summary>
-    /// Controls how daylight saving time affects the schedule. By default, as in Kubernetes, skipped local times do not
-    /// run and repeated ones run twice. With <see cref="Once"/>, each runs exactly once.
+    /// A fixed local time runs exactly once when the clocks change. With <see cref="Once"/>, so does each local time of
+    /// a frequency such as <c>0 * * * *</c>, which otherwise follows the elapsed time.
     /// </summary>
     public const string ClockChangesAnnotation = "controlplane.dev/dst";
 
@@ -29,19 +30,21 @@ public sealed class CronClock(CronSchedule schedule, TimeZoneInfo zone, string? 
 
     private const int PreviewCount = 3;
 
+    private ScheduleChange? Change { get; init; }
+
     /// <summary>
     /// Returns the first run strictly after <paramref name="after"/>, in UTC, or null if there is none within five
     /// years.
     /// </summary>
     public DateTimeOffset? Next(DateTimeOffset after)
     {
-        if (schedule.Interval is not { } every)
+        if (Change is not { } change || after >= change.Time) return NextInSchedule(after);
+        foreach (var slot in change.Waiting)
         {
-            return clockChanges == Once ? schedule.NextOnce(after, zone) : schedule.Next(after, zone);
+            if (slot > after) return slot;
         }
 
-        var count = after < anchor ? 1 : (after - anchor).Ticks / every.Ticks + 1;
-        return Saturating.Add(anchor, every * count);
+        return NextInSchedule(change.Time);
     }
 
     /// <summary>Formats a time in the CronJob's zone, such as <c>2026-03-29T03:00:00+02:00</c>.</summary>
@@ -60,4 +63,49 @@ public sealed class CronClock(CronSchedule schedule, TimeZoneInfo zone, string? 
     public static CronClock Of(CronJob cronJob, CronSchedule schedule, TimeZoneInfo zone) => new(schedule, zone,
         cronJob.Metadata.Annotations?.GetValueOrDefault(ClockChangesAnnotation),
         cronJob.Status.LastScheduleTime ?? cronJob.Metadata.CreationTimestamp);
+
+    /// <summary>Creates the clock of a CronJob or Workflow. Null if its schedule or zone is invalid.</summary>
+    internal static CronClock? Of(JsonObject document, DateTimeOffset created, DateTimeOffset anchor)
+    {
+        if (!TimeZones.TryFind(document.TextOrNull("spec", "timeZone"), out var zone)) return null;
+        try
+        {
+            return new(CronSchedule.ParseWithIntervals(document.Text("spec", "schedule"), created), zone,
+                document.TextOrNull("metadata", "annotations", ClockChangesAnnotation), anchor);
+        }
+        catch (FormatException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Returns a clock whose only runs before a change of the schedule are those that were waiting.</summary>
+    internal CronClock With(ScheduleChange? change) => new(schedule, zone, clockChanges, anchor) { Change = change };
+
+    /// <summary>Returns the last run after <paramref name="since"/> and until <paramref name="now"/>, if any.</summary>
+    // Searches backward from now in doubling steps, to avoid iterating minute by minute over a year of suspension.
+    internal DateTimeOffset? LatestIn(DateTimeOffset since, DateTimeOffset now)
+    {
+        for (var step = TimeSpan.FromMinutes(1); ; step *= 2)
+        {
+            var start = Saturating.Add(now, -step);
+            var isAll = start <= since;
+            if (isAll) start = since;
+            DateTimeOffset? latest = null;
+            for (var slot = Next(start); slot <= now; slot = Next(slot.Value)) latest = slot;
+            if (latest is not null || isAll) return latest;
+        }
+    }
+
+    private DateTimeOffset? NextInSchedule(DateTimeOffset after)
+    {
+        if (schedule.Interval is not { } every)
+        {
+            var runsOnce = schedule.HasFixedTimes || clockChanges == Once;
+            return runsOnce ? schedule.NextOnce(after, zone) : schedule.Next(after, zone);
+        }
+
+        var count = after < anchor ? 1 : (after - anchor).Ticks / every.Ticks + 1;
+        return Saturating.Add(anchor, every * count);
+    }
 }

@@ -82,15 +82,12 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
     private static string NextRuns(JsonObject document, DateTimeOffset now)
     {
         if (document.Flag("spec", "suspend") == true) return "";
-        if (!CronSchedule.TryParse(document.Text("spec", "schedule"), out var schedule, out _)) return "";
-        if (!TimeZones.TryFind(document.TextOrNull("spec", "timeZone"), out var zone)) return "";
-        var changes = document.TextOrNull("metadata", "annotations", CronClock.ClockChangesAnnotation);
         if (!document.TryGetTime(out var anchor, "status", "lastScheduleTime"))
         {
             document.TryGetTime(out anchor, "metadata", "creationTimestamp");
         }
 
-        return new CronClock(schedule, zone, changes, anchor).Preview(now);
+        return CronClock.Of(document, anchor, anchor)?.Preview(now) ?? "";
     }
 
     private static void CheckAnnotation(ObjectCheck document, string name, params string[] values)
