@@ -179,7 +179,8 @@ public sealed class InProcessClient : IResourceClient
     public Task EvictAsync(ResourceKey pod, string uid, CancellationToken cancellationToken) =>
         RunAsync(AccessTo("create", pod, "eviction"), async () =>
         {
-            await _pipeline.EvictAsync(pod, new(_caller, null, null, uid, null, DryRun: false, []), cancellationToken);
+            var request = new DeleteRequest(_caller, null, null, uid, null, DryRun: false, _warnings ?? []);
+            await _pipeline.EvictAsync(pod, request, cancellationToken);
             return true;
         });
 

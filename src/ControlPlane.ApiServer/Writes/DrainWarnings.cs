@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -8,7 +9,7 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Writes;
 
-/// <summary>Warns of a pod that is evicted from a cordoned node, and whose replacement is tied to that node.</summary>
+/// <summary>Warns of an evicted pod that is not replaced, or whose replacement is tied to its cordoned node.</summary>
 internal sealed class DrainWarnings(PipelineContext context, StoreView view)
 {
     public IEnumerable<string> Of(Pod pod)
@@ -30,6 +31,15 @@ internal sealed class DrainWarnings(PipelineContext context, StoreView view)
         var hasOther = context.Values.All<Node>(view, null).Any(node => !node.Object.Spec.Unschedulable
             && selector.All(label => node.Object.Metadata.Labels?.GetValueOrDefault(label.Key) == label.Value));
         if (!hasOther) yield return $"{outage}, because no schedulable one matches its nodeSelector; label one";
+    }
+
+    public IEnumerable<string> OfJob(Pod pod)
+    {
+        if (pod.Metadata.ControllerRef is not { Kind: "Job" } owner) yield break;
+        var team = pod.Metadata.Namespace;
+        if (Find<Job>(team, owner.Name) is not { } job || !JobEviction.Fails(job.Spec)) yield break;
+        yield return $"evicting pod {team}/{pod.Metadata.Name} fails job {owner.Name}, whose backoff limit or failure "
+            + "policy allows no second run; let it finish first, or start it again afterwards";
     }
 
     /// <summary>Returns whether a drain must wait for the pod to end. A lost node would not report that.</summary>

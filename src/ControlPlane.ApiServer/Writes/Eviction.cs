@@ -66,14 +66,21 @@ internal sealed class Eviction(AdmissionChain admission, ResourceKey key, Delete
 
     protected override bool Admit(StoreView view, Record record, JsonObject pod)
     {
-        // Evicting a terminated, pending or terminating pod is not a disruption.
+        // Evicting a terminated, pending or terminating pod takes nothing from a budget.
         if (pod.Metadata()["deletionTimestamp"] is not null) return true;
         var phase = pod.Object("status").Text("phase");
-        if (phase is PodPhase.Succeeded or PodPhase.Failed or PodPhase.Pending or "") return true;
+        if (phase is PodPhase.Succeeded or PodPhase.Failed) return true;
         var evicted = StoredObjects.ToObject(Pod.Resource, record).As<Pod>();
         var drain = new DrainWarnings(Context, view);
+        if (phase is PodPhase.Pending or "")
+        {
+            Warnings.AddRange(drain.OfJob(evicted));
+            MarkDisrupted(pod);
+            return true;
+        }
+
         if (drain.MustAwait(evicted)) throw ApiErrors.UnfinishedRun(Key.Namespace, Key.Name);
-        Warnings.AddRange(drain.Of(evicted));
+        Warnings.AddRange(drain.OfJob(evicted).Concat(drain.Of(evicted)));
         if (NeedsReplacementFirst(view, evicted))
         {
             IsPostponed = true;
@@ -90,17 +97,19 @@ internal sealed class Eviction(AdmissionChain admission, ResourceKey key, Delete
 
         if (BudgetOf(view, record) is var (found, budget) && !IsExempt(budget, pod)) Charge(found, budget, pod);
 
-        pod.SetCondition(new JsonObject
-        {
-            ["type"] = "DisruptionTarget",
-            ["status"] = "True",
-            ["lastProbeTime"] = null,
-            ["lastTransitionTime"] = Timestamps.Format(Context.Now),
-            ["reason"] = "EvictionByEvictionAPI",
-            ["message"] = "Eviction API: evicting",
-        });
+        MarkDisrupted(pod);
         return true;
     }
+
+    private void MarkDisrupted(JsonObject pod) => pod.SetCondition(new JsonObject
+    {
+        ["type"] = "DisruptionTarget",
+        ["status"] = "True",
+        ["lastProbeTime"] = null,
+        ["lastTransitionTime"] = Timestamps.Format(Context.Now),
+        ["reason"] = PodEviction.Reason,
+        ["message"] = "Eviction API: evicting",
+    });
 
     // Returns whether a replacement must start first.
     private bool NeedsReplacementFirst(StoreView view, Pod pod)

@@ -6,7 +6,7 @@ namespace ControlPlane.Controllers.Jobs;
 
 /// <summary>
 /// Evaluates <c>spec.podFailurePolicy</c> for a failed pod. The first matching rule wins, and the default is
-/// <c>Count</c>, or <c>Ignore</c> for a pod that another queue has reclaimed.
+/// <c>Count</c>, or <c>Ignore</c> for a pod that a drain has evicted or another queue has reclaimed.
 /// </summary>
 internal static class PodFailureRules
 {
@@ -18,9 +18,8 @@ internal static class PodFailureRules
         // The member that stopped the gang is the one failure.
         if (GangStop.IsCompanion(pod)) return ("Ignore", "");
 
-        // A limit of 0 asks that the work never runs twice.
-        var mayRetry = spec.BackoffLimit != 0 && spec.BackoffLimitPerIndex != 0;
-        var fallback = mayRetry && Reclaiming.WasReclaimed(pod) ? "Ignore" : "Count";
+        var wasDisplaced = Reclaiming.WasReclaimed(pod) || PodEviction.WasEvicted(pod);
+        var fallback = wasDisplaced && JobEviction.MayRunAgain(spec) ? "Ignore" : "Count";
         if (spec.PodFailurePolicy is not { } policy || pod.Status.Phase != PodPhase.Failed) return (fallback, "");
         for (var index = 0; index < policy.Rules.Length; index++)
         {

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.ApiServer.Clients;
@@ -18,10 +19,20 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
     {
         var text = new StringBuilder();
         var plan = await DrainPlanner.PlanAsync(client, node, DateTimeOffset.UtcNow, cancellationToken);
+        var pods = await PodsOnAsync(node, cancellationToken);
+        var failing = await FindFailingAsync(pods, cancellationToken);
+        if (failing.Count > 0)
+        {
+            text.Append($"{Count(failing.Count)} would fail a Job that must not run twice; wait for the end:\n");
+            AddLines(text, failing.Select(pod => $"  {pod.Metadata.Name} of {pod.Metadata.ControllerRef!.Name}"));
+            var lost = failing.Select(pod => pod.ToKey()).ToHashSet();
+            plan = [.. plan.Where(pod => !lost.Contains(pod.Pod.Key))];
+        }
+
         var placed = plan.Where(pod => pod.NodeName is not null).ToList();
         text.Append(placed.Count switch
         {
-            0 when plan.Count == 0 => "No pods would be evicted.\n",
+            0 when plan.Count + failing.Count == 0 => "No pods would be evicted.\n",
             0 => "",
             _ => $"{Count(placed.Count)} would move:\n",
         });
@@ -33,7 +44,7 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
             AddLines(text, group.Select(pod => $"  {pod.Pod.Name}"));
         }
 
-        var unmanaged = (await PodsOnAsync(node, cancellationToken)).Where(IsUnmanaged).ToList();
+        var unmanaged = pods.Where(IsUnmanaged).ToList();
         if (unmanaged.Count > 0)
         {
             text.Append($"{Count(unmanaged.Count)} would stay: no controller would recreate them.\n");
@@ -77,6 +88,28 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
         var text = new StringBuilder($"{Count(left)} remaining on {node}.\n");
         AddLines(text, reasons);
         return new(text.ToString(), IsDone: false);
+    }
+
+    private async Task<List<Pod>> FindFailingAsync(List<Pod> pods, CancellationToken cancellationToken)
+    {
+        var failing = new List<Pod>();
+        var ofJobs = pods.Where(pod => pod is { IsAlive: true, Metadata.ControllerRef.Kind: "Job" })
+            .Where(pod => !FinishBeforeDrain.IsSet(pod));
+        foreach (var owned in ofJobs.GroupBy(pod => (pod.Metadata.Namespace, pod.Metadata.ControllerRef!.Name)))
+        {
+            try
+            {
+                var job = await client.FindAsync<Job>(owned.Key.Namespace, owned.Key.Name, cancellationToken);
+                if (job is not null && JobEviction.Fails(job.Spec)) failing.AddRange(owned);
+            }
+            catch (ApiException denial) when (denial.Status.Code == 403)
+            {
+                // A drain needs no right to read Jobs.
+                continue;
+            }
+        }
+
+        return failing;
     }
 
     private static bool IsUnmanaged(Pod pod) => pod.IsAlive && pod.Metadata.ControllerRef is null;

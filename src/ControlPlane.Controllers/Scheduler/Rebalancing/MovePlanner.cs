@@ -68,6 +68,11 @@ internal sealed class MovePlanner(ClusterState state, NodeStability stability, T
             return "only stateless pods of a Deployment that may surge are moved; move its volume, or delete the pod";
         }
 
+        if (pod.Spec.Volumes.FirstOrDefault(volume => volume.EmptyDir is { Medium: not "Memory" }) is { } scratch)
+        {
+            return $"a move would lose the files of its emptyDir \"{scratch.Name}\"; delete the pod to move it";
+        }
+
         var budget = state.Budgets.Of(pod).FirstOrDefault(one => one.Status.DisruptionsAllowed <= 0);
         return budget is null ? null : $"disruption budget \"{budget.Metadata.Name}\" allows no disruption; relax it";
     }

@@ -47,6 +47,7 @@ public sealed class RebalancingTests : IDisposable
 
     [Theory]
     [InlineData("volume", "only stateless pods")]
+    [InlineData("scratch", "emptyDir \"v\"")]
     [InlineData("recreate", "may not surge")]
     [InlineData("budget", "disruption budget \"web\"")]
     [InlineData("quota", "exceeded quota")]
@@ -54,7 +55,12 @@ public sealed class RebalancingTests : IDisposable
     [InlineData("full", "lacks the capacity")]
     public async Task What_cannot_move_is_reported(string obstacle, string message)
     {
-        await StartAsync(pod: obstacle == "volume" ? "'volumes':[{'name':'v','hostPath':{'path':'/v'}}]," : "");
+        await StartAsync(pod: obstacle switch
+        {
+            "volume" => "'volumes':[{'name':'v','hostPath':{'path':'/v'}}],",
+            "scratch" => "'volumes':[{'name':'v','emptyDir':{}}],",
+            _ => "",
+        });
         if (obstacle == "recreate") Patch(Web, "'spec':{'strategy':{'type':'Recreate','rollingUpdate':null}}");
         if (obstacle == "budget") _cluster.Protect(new("web", "team"));
         if (obstacle == "limit") Patch(new(Queue.Resource, null, "team"), "'spec':{'limit':{'cpu':'2'}}");

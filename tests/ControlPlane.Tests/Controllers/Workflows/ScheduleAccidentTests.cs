@@ -7,6 +7,8 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Clients;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.CronJobs;
 using ControlPlane.Controllers.Jobs;
@@ -177,11 +179,53 @@ public sealed class ScheduleAccidentTests
         Assert.Empty(JobNames);
     }
 
-    [Fact]
-    public async Task A_changed_schedule_has_missed_no_slot_of_the_past()
+    [Theory]
+    [InlineData("labels: {}", "1 3")]
+    [InlineData(AllMissed, "1 2 3")]
+    public async Task A_run_that_was_waiting_starts_after_two_changes_of_the_schedule(string metadata, string days)
     {
-        var cronJob = Create(CronJob.Resource, $"schedule: '0 0 28 * *', {CronSpec}", AllMissed);
-        var workflow = Create(Workflow.Resource, OneStep, AllMissed);
+        var workflow = Create(Workflow.Resource, $"{Daily}, concurrencyPolicy: Forbid, {OneStep}", metadata);
+        await AfterAsync(TimeSpan.FromHours(12));
+        await AfterAsync(TimeSpan.FromDays(2));
+        _api.Patch(workflow.Key, Parse("spec: {schedule: '0 4 * * *'}"));
+        _api.Patch(workflow.Key, Parse("spec: {timeZone: Europe/Berlin}"));
+        for (var run = 0; run < 4; run++) await SucceedAsync();
+
+        Assert.Equal(days, string.Join(' ', RunDays));
+        Assert.All(_api.All<WorkflowRun>(), run => Assert.Equal(2, run.Spec.ScheduledTime!.Value.Hour));
+    }
+
+    [Theory]
+    [InlineData(1, "Running", false)]
+    [InlineData(1, "Pending", false)]
+    [InlineData(0, "Running", true)]
+    public async Task Evictions_fail_only_a_Job_that_must_not_run_twice(int backoffLimit, string phase, bool fails)
+    {
+        Create(Job.Resource, $"parallelism: 3, backoffLimit: {backoffLimit}, POD");
+        await ConvergeAsync();
+        var warnings = new List<string>();
+        var client = ((InProcessClient)_api.For(Caller.Server)).WarningTo(warnings);
+        foreach (var pod in _api.All(Pod.Resource))
+        {
+            _api.Patch(pod.Key, Parse($"spec: {{nodeName: n1}}\nstatus: {{phase: {phase}}}"));
+            await client.EvictAsync(pod.Key, pod.Uid, TestContext.Current.CancellationToken);
+            _api.Patch(pod.Key, Parse("status: {phase: Failed}"));
+        }
+
+        await ConvergeAsync();
+        var job = Assert.Single(_api.All<Job>());
+        Assert.Equal(fails, job.IsFailed);
+        Assert.Equal(fails ? 0 : 3, _api.All<Pod>().Count(pod => pod.IsAlive));
+        Assert.Equal(fails, warnings.Exists(warning => warning.Contains("fails job r")));
+    }
+
+    [Theory]
+    [InlineData("labels: {}")]
+    [InlineData(AllMissed)]
+    public async Task A_changed_schedule_has_missed_no_slot_of_the_past(string metadata)
+    {
+        var cronJob = Create(CronJob.Resource, $"schedule: '0 0 28 * *', {CronSpec}", metadata);
+        var workflow = Create(Workflow.Resource, OneStep, metadata);
         await AfterAsync(TimeSpan.FromDays(7));
         foreach (var key in (ResourceKey[])[cronJob.Key, workflow.Key])
         {
@@ -191,7 +235,8 @@ public sealed class ScheduleAccidentTests
 
         await ConvergeAsync();
         Assert.Empty(JobNames);
-        await AfterAsync(TimeSpan.FromDays(2));
+        await AfterAsync(TimeSpan.FromDays(1));
+        await AfterAsync(TimeSpan.FromDays(1));
         Assert.Equal([8, 9], RunDays);
         Assert.Equal(4, JobNames.Count());
     }
@@ -221,8 +266,8 @@ public sealed class ScheduleAccidentTests
     [Fact]
     public void A_backfill_starts_a_day_at_the_first_of_two_midnights()
     {
-        var workflow = Create(Workflow.Resource, $"schedule: '0 0 * * *', timeZone: America/Havana, {OneStep}",
-            "annotations: {controlplane.dev/dst: once}").As<Workflow>();
+        var workflow = Create(Workflow.Resource, $"schedule: '0 0 * * *', timeZone: America/Havana, {OneStep}")
+            .As<Workflow>();
         Assert.Equal([new DateTimeOffset(2026, 11, 1, 4, 0, 0, TimeSpan.Zero)],
             SlotRange.Of(workflow, "2026-11-01", "2026-11-01").Find(_time.GetUtcNow().AddYears(1))!);
     }
