@@ -85,6 +85,10 @@ internal sealed class DeploymentSync
         _sets.Any(set => set.Replicas > 0 && Revisions.Number(set.Set, Revisions.DesiredReplicas) is { } desired
             && desired != _deployment.Replicas);
 
+    // Scaling alone does not count, or an autoscaler would keep a failed rollout from timing out.
+    private bool IsNewRollout => _deployment.Status.ObservedGeneration != _deployment.Metadata.Generation
+        && (_latest is null || Revisions.Of(_latest.Set) < NextRevision || !IsBeingScaled);
+
     private void RollingUpdate()
     {
         if (_current is null)
@@ -337,10 +341,12 @@ internal sealed class DeploymentSync
         {
             status.EndRollback();
             UpdatePausedCondition(status);
+            if (IsNewRollout) status.RestartDeadline();
         }
 
         if (_failure is var (reason, message)) status.Set("ReplicaFailure", "True", reason, message);
-        else status.PropagateReplicaFailure(_current is null ? _old : [_current]);
+        else if (_current is not null) status.PropagateReplicaFailure([_current]);
+        else status.PropagateReplicaFailure(Spec.Paused == true ? _old : []);
         if (_current is not null && HasDeadline && _deployment.Status.Conditions.Find(Progressing) is null
             && Spec.Paused != true)
         {

@@ -90,7 +90,19 @@ internal sealed class RolloutStatus
     {
         if (_conditions.Find(Revisions.RolledBack) is not { } rollback) return;
         _conditions = _conditions.Remove(rollback);
-        Set(Progressing, "True", "ReplicaSetUpdated", $"Deployment \"{_deployment.Metadata.Name}\" is progressing.");
+        SetProgressing();
+    }
+
+    /// <summary>Gives an unfinished rollout a new deadline, also if it has exceeded the previous one.</summary>
+    public void RestartDeadline()
+    {
+        if (_conditions.Find(Progressing) is not { Reason: not "NewReplicaSetAvailable", Status: not "Unknown" } known)
+        {
+            return;
+        }
+
+        if (known.IsTrue) _conditions = _conditions.Replace(known, known with { LastUpdateTime = _now });
+        else SetProgressing();
     }
 
     /// <summary>Updates the Progressing condition, unless the Deployment has no progress deadline.</summary>
@@ -136,6 +148,9 @@ internal sealed class RolloutStatus
         if (failure is not null) Set("ReplicaFailure", "True", failure.Reason ?? "", failure.Message ?? "");
         else _conditions = _conditions.RemoveAll(condition => condition.Type == "ReplicaFailure");
     }
+
+    private void SetProgressing() =>
+        Set(Progressing, "True", "ReplicaSetUpdated", $"Deployment \"{_deployment.Metadata.Name}\" is progressing.");
 
     private bool HasProgressed
     {

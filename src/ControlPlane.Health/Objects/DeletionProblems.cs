@@ -27,6 +27,13 @@ internal static class DeletionProblems
         }
     }
 
+    /// <summary>
+    /// Returns whether a problem is in a namespace that is being deleted. If that is stuck, the namespace reports it.
+    /// </summary>
+    public static bool EndsWithNamespace(ClusterProblem problem, ClusterSnapshot cluster) =>
+        problem is { About.Namespace: { } name, ConcernsAll: false }
+        && cluster.Find(new(Namespace.Resource, null, name)) is { Metadata.IsBeingDeleted: true };
+
     private static string? ReasonOf(ClusterItem item)
     {
         if (item.View is Namespace space)

@@ -21,6 +21,7 @@ internal static class ProblemDetector
     public static ImmutableArray<ClusterProblem> Of(ClusterSnapshot cluster)
     {
         var lostNodes = cluster.Nodes.Where(node => !node.IsReady).ToList();
+        var isPartitioned = IsPartitionAssumed(lostNodes);
         var workloads = new WorkloadProblems(cluster, lostNodes);
         var ofWorkloads = OnePerObject(
         [
@@ -33,7 +34,7 @@ internal static class ProblemDetector
         var reboots = new RebootDelays(cluster);
         IEnumerable<ClusterProblem> problems =
         [
-            .. lostNodes.Select(node => OfNode(cluster, node)),
+            .. lostNodes.Select(node => OfNode(cluster, node, isPartitioned)),
             .. cluster.UnwatchedProblems.Where(
                 problem => problem.ConcernsAll || cluster.May(ViewerPermission.On("get", problem.About))),
             .. ofWorkloads,
@@ -53,7 +54,7 @@ internal static class ProblemDetector
         [
             .. problems, .. WarningProblems.Of(cluster), .. DeletionProblems.Of(cluster), .. PortProblems.Of(cluster),
             .. ConfigProblems.Of(cluster), .. QueueProblems.Of(cluster),
-        ]);
+        ]).Where(problem => !DeletionProblems.EndsWithNamespace(problem, cluster));
         return
         [
             .. AppProblems.Attribute(problems, cluster).Select(reboots.Apply)
@@ -88,7 +89,15 @@ internal static class ProblemDetector
         return ProblemTier.Standard;
     }
 
-    private static ClusterProblem OfNode(ClusterSnapshot cluster, Node node)
+    // The threshold is a setting of the servers. Without a partition, the first of these nodes would be evicting.
+    private static bool IsPartitionAssumed(List<Node> lostNodes)
+    {
+        var taints = lostNodes.SelectMany(node => node.Spec.Taints)
+            .Where(taint => taint.Key == "node.kubernetes.io/unreachable").ToList();
+        return taints.Count >= 3 && taints.TrueForAll(taint => taint.Effect != "NoExecute");
+    }
+
+    private static ClusterProblem OfNode(ClusterSnapshot cluster, Node node, bool isPartitioned)
     {
         var name = node.Metadata.Name;
         var ready = node.Status.Conditions.Find("Ready");
@@ -100,6 +109,12 @@ internal static class ProblemDetector
             1 => "One pod is assigned to it.",
             _ => $"{podCount} pods are assigned to it.",
         };
+        if (isPartitioned && podCount > 0)
+        {
+            pods += " So many nodes are unreachable that a partition is assumed, and no pod is evicted. That ends when "
+                + "enough of them return, or you delete the Nodes that are lost.";
+        }
+
         return new(new ResourceKey(Node.Resource, null, name), ProblemRank.NodeLost,
             ready?.Status == "Unknown" ? "is unreachable" : "is not ready", $"{cause} {pods}".TrimStart(),
             null, $"controlplane describe node {name}",

@@ -1,3 +1,4 @@
+using System.Globalization;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Events;
@@ -61,6 +62,36 @@ public sealed class ProblemDetectorTests
              'status':{'failed':1,'startTime':'2026-01-01T00:00:00Z',
               'conditions':[{'type':'{{end}}','status':'True','message':'It was too slow'}]} }
             """);
+    }
+
+    [Fact]
+    public void What_fails_in_a_namespace_that_is_being_deleted_is_no_problem()
+    {
+        var items = new GivenItems();
+        items.Add("Job", "old/j", "status: {conditions: [{type: Failed, status: 'True'}]}");
+        var now = DateTimeOffset.Parse(GivenItems.Created, CultureInfo.InvariantCulture);
+        Assert.Equal("j", Assert.Single(new ClusterSnapshot(items, now).Problems).About.Name);
+
+        items.Add("Namespace", "old", "spec: {}", $"deletionTimestamp: '{GivenItems.Created}', finalizers: [a.b/c]");
+        Assert.Empty(new ClusterSnapshot(items, now).Problems);
+        Assert.Equal("old", Assert.Single(new ClusterSnapshot(items, now.AddMinutes(5)).Problems).About.Name);
+    }
+
+    [Theory]
+    [InlineData("NoSchedule", true)]
+    [InlineData("NoExecute", false)]
+    public void Unreachable_nodes_say_that_eviction_is_paused(string effect, bool isPaused)
+    {
+        var items = new GivenItems();
+        items.Add("Pod", "ns/p", "spec: {nodeName: a}");
+        foreach (var name in (string[])["a", "b", "c"])
+        {
+            items.Add("Node", name, $"spec: {{taints: [{{key: node.kubernetes.io/unreachable, effect: {effect}}}]}}, "
+                + "status: {conditions: [{type: Ready, status: Unknown}]}");
+        }
+
+        var problems = new ClusterSnapshot(items, DateTimeOffset.UtcNow).Problems;
+        Assert.Equal(isPaused, problems.Single(one => one.About.Name == "a").Reason.Contains("a partition is assumed"));
     }
 
     [Fact]
