@@ -13,6 +13,9 @@ namespace ControlPlane.Applying;
 /// <param name="Outcome"><c>created</c>, <c>configured</c>, <c>unchanged</c> or <c>serverside-applied</c>.</param>
 internal sealed record Applied(ResourceObject Object, string Outcome)
 {
+    /// <summary>In a dry run, the object as it is stored. Null if it is new.</summary>
+    public ResourceObject? Before { get; init; }
+
     /// <summary>Formats the result as <c>job.batch/pi created</c>.</summary>
     public override string ToString() => $"{ObjectLabel.Of(Object)} {Outcome}";
 }
@@ -125,7 +128,7 @@ internal sealed partial class Applier(
     {
         if (current is null)
         {
-            var json = Manifests.Bytes(WithoutNulls(annotated)!);
+            var json = Manifests.Bytes(annotated.WithoutNulls());
             var created = await client.CreateAsync(key.Resource, key.Namespace, json, Write, cancellationToken);
             return new(created, "created");
         }
@@ -133,6 +136,11 @@ internal sealed partial class Applier(
         var document = current.ToDocument();
         var lastApplied = WithoutServerFields(LastApplied.Of(document));
         var wanted = ThreeWayMerge.Merge(lastApplied, annotated, document, key.Resource);
+        if (lastApplied?.Text("apiVersion") == key.Resource.Kind.ApiVersion)
+        {
+            DerivedFields.RemoveStale(key.Resource, lastApplied, annotated, wanted);
+        }
+
         var patch = ThreeWayMerge.Difference(document, wanted);
         if (patch.Count == 0) return new(current, "unchanged");
 
@@ -141,8 +149,9 @@ internal sealed partial class Applier(
         metadata["resourceVersion"] = current.ResourceVersion.ToString();
         var patched = await client.MergePatchAsync(key, patch, cancellationToken, query: Write);
 
-        // Write-only fields (a Secret's stringData) always look changed here, so rely on the server's resourceVersion.
-        var isUnchanged = !isDryRun && patched.ResourceVersion == current.ResourceVersion;
+        // Write-only fields (a Secret's stringData) always look changed here, so rely on the server's result.
+        var isUnchanged = patched.ResourceVersion == current.ResourceVersion
+            && (!isDryRun || FieldManager.AreEquivalent(document, patched.ToDocument()));
         return new(patched, isUnchanged ? "unchanged" : "configured");
     }
 
@@ -151,6 +160,12 @@ internal sealed partial class Applier(
     {
         var kind = manifest.Kind;
         if (KindTable.Served.TryFind(kind, out var builtIn)) return builtIn;
+        if (kind.Group == "kustomize.config.k8s.io")
+        {
+            throw Invalid(manifest, "kind", $"a {kind.Kind} is input for Kustomize, not an object",
+                "run: kubectl apply -k DIR, or pipe kubectl kustomize DIR into this command with -f -");
+        }
+
         var served = await resources(cancellationToken);
         if (served.FirstOrDefault(one => one.Kind == kind) is { } resource) return resource;
         var sameKind =
@@ -192,15 +207,6 @@ internal sealed partial class Applier(
         foreach (var field in ServerFields) (document?["metadata"] as JsonObject)?.Remove(field);
         return document;
     }
-
-    // In a manifest, null means absent. The server would store it as "" in a string map.
-    private static JsonNode? WithoutNulls(JsonNode? node) => node switch
-    {
-        JsonObject fields => new JsonObject(fields.Where(field => field.Value is not null)
-            .Select(field => KeyValuePair.Create(field.Key, WithoutNulls(field.Value)))),
-        JsonArray items => new JsonArray([.. items.Select(WithoutNulls)]),
-        _ => node?.DeepClone(),
-    };
 
     private static ManifestException Invalid(ManifestItem manifest, string field, string problem, string remedy) =>
         new(manifest.Document.File,

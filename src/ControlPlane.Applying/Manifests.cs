@@ -16,6 +16,9 @@ internal sealed record ManifestItem(JsonObject Body, ManifestDocument Document)
 
     public string Namespace => Body.Text("metadata", "namespace");
 
+    /// <summary>The name for output, such as <c>job.batch/pi</c>.</summary>
+    public string Label => $"{$"{Kind.Kind.ToLowerInvariant()}.{Kind.Group}".TrimEnd('.')}/{Name}";
+
     /// <summary>The location for error messages, such as <c>pi.yaml:3</c>.</summary>
     public string Location => $"{Document.File}:{Document.Line}";
 }
@@ -72,16 +75,19 @@ internal static class Manifests
 
     /// <summary>Sorts manifests so that dependencies come first. The sort is stable.</summary>
     public static IEnumerable<ManifestItem> Ordered(IEnumerable<ManifestItem> manifests) =>
-        manifests.OrderBy(manifest => manifest.Kind.Kind switch
-        {
-            "Namespace" or "CustomResourceDefinition" => 0,
-            "PriorityClass" or "RuntimeClass" or "StorageClass" or "LimitRange" => 1,
-            "ServiceAccount" or "Secret" or "ConfigMap" => 1,
-            "Workload" => 2,
-            "CompositePodGroup" => 3,
-            "PodGroup" => 4,
-            _ => 5,
-        });
+        manifests.OrderBy(manifest => RankOf(manifest.Kind.Kind));
+
+    /// <summary>Returns a number that is lower for a kind on which others depend.</summary>
+    public static int RankOf(string kind) => kind switch
+    {
+        "Namespace" or "CustomResourceDefinition" => 0,
+        "PriorityClass" or "RuntimeClass" or "StorageClass" or "LimitRange" => 1,
+        "ServiceAccount" or "Secret" or "ConfigMap" => 1,
+        "Workload" => 2,
+        "CompositePodGroup" => 3,
+        "PodGroup" => 4,
+        _ => 5,
+    };
 
     /// <summary>Returns the quick-start manifests that are embedded in the binary.</summary>
     public static IReadOnlyList<ManifestItem> Demo() => Embedded("demo.yaml");
@@ -146,6 +152,12 @@ internal static class Manifests
 
     private static void Add(JsonObject body, ManifestDocument document, List<ManifestItem> manifests)
     {
+        if (Path.GetFileNameWithoutExtension(document.File) == "kustomization" && body["kind"] is null)
+        {
+            throw new ManifestException(document.File, document.Line, 0, "this file is input for Kustomize",
+                "run: kubectl apply -k DIR, or pipe kubectl kustomize DIR into this command with -f -");
+        }
+
         Require(body, document, "apiVersion", "for example apiVersion: batch/v1");
         Require(body, document, "kind", "for example kind: Job");
         if (body["kind"]!.GetValue<string>().EndsWith("List", StringComparison.Ordinal)

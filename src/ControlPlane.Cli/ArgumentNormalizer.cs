@@ -17,7 +17,7 @@ internal static class ArgumentNormalizer
     private static readonly HashSet<string> KubectlCommands = new(StringComparer.Ordinal)
     {
         "annotate", "api-resources", "api-versions", "attach", "auth",
-            "autoscale", "certificate", "cluster-info", "config", "cordon", "cp", "create", "debug", "diff", "drain",
+            "autoscale", "certificate", "cluster-info", "config", "cordon", "cp", "create", "debug", "drain",
         "edit", "events", "exec", "explain", "expose", "kustomize",
             "label", "patch", "port-forward", "proxy", "replace", "rollout", "run", "scale", "set", "taint", "top",
         "uncordon", "wait",

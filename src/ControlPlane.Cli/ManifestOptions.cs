@@ -4,7 +4,7 @@ using ControlPlane.Cli.Runtime;
 
 namespace ControlPlane.Cli;
 
-/// <summary>The argument and flags with which <c>apply</c> and <c>plan</c> name manifests.</summary>
+/// <summary>The argument and flags with which <c>apply</c>, <c>diff</c> and <c>plan</c> name manifests.</summary>
 internal sealed class ManifestOptions
 {
     public Argument<string[]> Plain { get; } = new("files")

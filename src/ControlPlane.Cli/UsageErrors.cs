@@ -22,10 +22,6 @@ internal static class UsageErrors
             var positional = command.Subcommands.Count > 0 ? "command" : "argument";
             var what = isOption ? "option" : positional;
             terminal.Error.WriteLine($"error: unknown {what} \"{unmatched}\"{hint}");
-            if (command.Name == "apply" && unmatched.StartsWith("--prune", StringComparison.Ordinal))
-            {
-                terminal.Error.WriteLine("Use kubectl, which works with this cluster: kubectl apply --prune");
-            }
         }
         else
         {

@@ -16,7 +16,7 @@ internal sealed class ChildApplier(IResourceClient client, string manager)
         try
         {
             return await client.PatchAsync(
-                key, null, PatchKind.Apply, PlanExecutor.Encode(WithoutNulls(child)), new(manager), canceled);
+                key, null, PatchKind.Apply, PlanExecutor.Encode(child.WithoutNulls()), new(manager), canceled);
         }
         catch (ApiException rejection) when (CannotApply(rejection) || rejection.IsNotFound)
         {
@@ -37,7 +37,7 @@ internal sealed class ChildApplier(IResourceClient client, string manager)
         try
         {
             applied = await WriteAsync(
-                PatchKind.Apply, WithoutNulls(patch.Configuration!), patched is null ? version : VersionOf(patched));
+                PatchKind.Apply, patch.Configuration!.WithoutNulls(), patched is null ? version : VersionOf(patched));
         }
         catch (ApiException rejection) when (CannotApply(rejection))
         {
@@ -65,7 +65,7 @@ internal sealed class ChildApplier(IResourceClient client, string manager)
     private Task<ResourceObject> LabelAsync(ResourceObject existing, JsonObject child, CancellationToken canceled)
     {
         var stored = existing.ToDocument().Object("metadata", "labels");
-        var labels = WithoutNulls(child.Object("metadata", "labels") ?? []);
+        var labels = child.Object("metadata", "labels")?.WithoutNulls() ?? [];
         var owner = child.Items("metadata", "ownerReferences").Single().Text("uid");
         if (Lineage.Read(existing.Content.Span).ControllerUid != owner
             || labels.All(label => JsonNode.DeepEquals(label.Value, stored?[label.Key])))
@@ -83,17 +83,4 @@ internal sealed class ChildApplier(IResourceClient client, string manager)
     private static bool CannotApply(ApiException rejection) => rejection.Status.Code is 400 or 415 or 500;
 
     private static string VersionOf(ResourceObject item) => item.ResourceVersion.ToString(CultureInfo.InvariantCulture);
-
-    // In a manifest, null means "not set". In an apply it would claim the field.
-    private static JsonObject WithoutNulls(JsonObject fields) => new(
-        from field in fields
-        where field.Value is not null
-        select KeyValuePair.Create(field.Key, ValueWithoutNulls(field.Value)));
-
-    private static JsonNode? ValueWithoutNulls(JsonNode? node) => node switch
-    {
-        JsonObject fields => WithoutNulls(fields),
-        JsonArray items => new JsonArray([.. items.Select(ValueWithoutNulls)]),
-        _ => node?.DeepClone(),
-    };
 }

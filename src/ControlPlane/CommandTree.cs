@@ -163,6 +163,7 @@ internal static class CommandTree
         new("Work with manifests",
         [
             ApplyCommand.Create(terminal),
+            DiffCommand.Create(terminal),
             StatusCommand.Create(terminal),
             GetCommand.Create(terminal),
             DescribeCommand.Create(terminal),

@@ -125,7 +125,7 @@ internal static class OwnedChildren
         var stored = current.Object("metadata", "annotations");
         foreach (var name in others) desired.Metadata().ObjectOrNew("annotations")[name] = stored.Text(name);
         var last = EmbeddedJson.Read(stored.Text(isAdopted ? ChildAnnotations.Anonymous : annotation)) as JsonObject;
-        var merged = ThreeWayMerge.Merge(last, desired, current, resource);
+        var merged = ThreeWayMerge.Merge(last, desired.WithoutNulls(), current, resource);
         if (isAdopted) merged.Metadata().ObjectOrNew("annotations").Remove(ChildAnnotations.Anonymous);
         return merged;
     }

@@ -72,7 +72,10 @@ public sealed class FieldManager(ResourceDescriptor resource, string? subresourc
     {
         ConfigurationCheck.Require(FieldTypes.Of(resource), configuration, resource.Kind);
         var entries = ManagedEntry.Read(live);
+        var mayHaveStaleFields = live is not null && subresource is null && DerivedFields.AppliesTo(resource);
+        var ownedBefore = mayHaveStaleFields ? FieldsOf(entries) : null;
         var merged = OwnershipOf(entries).Apply(live ?? [], configuration, force);
+        if (ownedBefore is not null) OwnedFields.RemoveStale(resource, live!, ownedBefore, merged, FieldsOf(entries));
         ManagedEntry.Write(merged, entries);
         return merged;
     }
@@ -140,6 +143,9 @@ public sealed class FieldManager(ResourceDescriptor resource, string? subresourc
             + " apiVersion, fieldsType and fieldsV1; omit the field, or send [{}] to clear it");
         return null;
     }
+
+    private FieldSet FieldsOf(List<ManagedEntry> entries) => entries.Aggregate(FieldSet.Empty,
+        (all, entry) => all.Union(VersionPaths.Translate(entry.Fields, entry.ApiVersion, resource.Kind.ApiVersion)));
 
     private Ownership OwnershipOf(List<ManagedEntry> entries)
     {

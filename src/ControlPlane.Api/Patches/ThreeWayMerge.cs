@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
@@ -8,8 +9,8 @@ namespace ControlPlane.Api.Patches;
 
 /// <summary>
 /// The three-way merge used by <c>apply</c>. It sets the fields in the new configuration, removes those dropped since
-/// the last one, and preserves fields set by other writers. Lists with a merge key are merged by element, and other
-/// lists are replaced.
+/// the last one or set to null, and preserves fields set by other writers. Lists with a merge key are merged by
+/// element, and other lists are replaced.
 /// </summary>
 public static class ThreeWayMerge
 {
@@ -59,18 +60,23 @@ public static class ThreeWayMerge
         var merged = (JsonObject)current.DeepClone();
         foreach (var (key, value) in modified)
         {
-            // A null, such as a generated creationTimestamp, has no effect unless the field was applied before.
-            if (value is null) continue;
+            if (value is null)
+            {
+                if (current[key] is not null) merged.Remove(key);
+                continue;
+            }
+
             var field = FieldOf(node, key);
             merged[key] = (value, current[key]) switch
             {
                 (JsonObject inner, JsonObject existing) when field?.Node.IsAtomic != true =>
-                    MergeObject(original?[key] as JsonObject, inner, existing, field?.Node),
+                    MergeObject(original?[key] as JsonObject, inner, Retained(existing, inner, field), field?.Node),
                 (JsonArray items, JsonArray existing) when field is { IsPatchMerged: true } =>
                     MergeList(original?[key] as JsonArray, items, existing, field),
                 // Equivalent representations, such as 1 and 1.0 or equal quantities, are not a change.
                 (_, { } existing) when SameValue(existing, value) || SameQuantity(field, existing, value) =>
                     existing.DeepClone(),
+                (JsonObject inner, _) => inner.WithoutNulls(),
                 _ => value.DeepClone(),
             };
         }
@@ -86,9 +92,7 @@ public static class ThreeWayMerge
 
     private static JsonArray MergeList(JsonArray? original, JsonArray modified, JsonArray current, SchemaField field)
     {
-        var keyOf = field.PatchMergeKey is { } mergeKey
-            ? (Func<JsonNode?, string>)(item => (item as JsonObject)?[mergeKey]?.ToJsonString() ?? "")
-            : item => item?.ToJsonString() ?? "null";
+        Func<JsonNode?, string> keyOf = item => KeyOf(item, field);
         var wanted = modified.Select(keyOf).ToHashSet(StringComparer.Ordinal);
         var dropped = (original ?? []).Select(keyOf).Where(key => !wanted.Contains(key))
             .ToHashSet(StringComparer.Ordinal);
@@ -98,7 +102,8 @@ public static class ThreeWayMerge
             var existing = current.FirstOrDefault(one => keyOf(one) == key);
             var before = original?.FirstOrDefault(one => keyOf(one) == key);
             var merged = item is JsonObject fields && existing is JsonObject there
-                ? MergeObject(before as JsonObject, fields, there, field.Node.Element?.Node) : item?.DeepClone();
+                ? MergeObject(before as JsonObject, fields, Retained(there, fields, field), field.Node.Element?.Node)
+                : item?.DeepClone();
             return (key, merged);
         }).ToList();
 
@@ -113,6 +118,30 @@ public static class ThreeWayMerge
         }
 
         return [.. result.Select(pair => pair.merged)];
+    }
+
+    // A merge key alone can be ambiguous: port 53 may be listed for TCP and for UDP.
+    private static string KeyOf(JsonNode? item, SchemaField list)
+    {
+        if (list.PatchMergeKey is not { } mergeKey) return item?.ToJsonString() ?? "null";
+        var values = list.ListMapKeys.DefaultIfEmpty(mergeKey)
+            .Select(name => item.At(name) ?? FieldOf(list.Node.Element?.Node, name)?.NewDefault());
+        return string.Join(',', values.Select(value => value?.ToJsonString()));
+    }
+
+    // The fields of a union exclude each other. If the configuration picks another branch, the stored one goes.
+    private static JsonObject Retained(JsonObject current, JsonObject modified, SchemaField? field)
+    {
+        if (field is not { RetainsKeys: true }) return current;
+        var isSameBranch = modified.All(member => member.Value is null || member.Key switch
+        {
+            "type" => SameValue(current[member.Key], member.Value),
+            _ => current.ContainsKey(member.Key),
+        });
+        if (isSameBranch) return current;
+        var retained = (JsonObject)current.DeepClone();
+        retained.RemoveAll((name, _) => !modified.ContainsKey(name));
+        return retained;
     }
 
     private static SchemaField? FieldOf(SchemaNode? node, string key) => node switch

@@ -92,6 +92,7 @@ internal sealed class Update(
             Patch = Patch,
             IsWithoutSpec = isWithoutSpec,
         };
+        RemovedFields.Apply(Context, draft);
         WriteSteps.Build(Context, draft);
         return draft;
     }

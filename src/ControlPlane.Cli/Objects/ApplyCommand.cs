@@ -24,12 +24,7 @@ internal static class ApplyCommand
             Description = "Wait until the applied objects are ready, or exit with 1 and the cause",
         };
         var timeout = new DurationOption("--timeout", "Time limit for --wait; 0s is none (default: 5m)");
-        var serverSide = ServerSideOption();
-        var force = new Option<bool>("--force-conflicts")
-        {
-            Description = "With --server-side, take over fields that other managers own",
-        };
-        var manager = FieldManagerOption();
+        var shared = new ApplyOptions();
         var command =
             new CommandWithExamples("apply", "Create or update objects from manifest files.", """
             controlplane apply pi.yaml                    # one file
@@ -37,27 +32,24 @@ internal static class ApplyCommand
             controlplane apply -f pi.yaml --follow        # and watch the job run
             controlplane apply -f web.yaml --wait         # until it is ready
             controlplane apply -f pi.yaml --server-side   # fail if another manager owns a changed field
+            controlplane apply -f manifests/ --prune --applyset shop   # and delete what the files no longer have
             cat pi.yaml | controlplane apply -n demo -f -
             """)
         {
-            files.Plain, files.Named, files.Recursive, dryRun, follow, wait, timeout, serverSide, force, manager,
+            files.Plain, files.Named, files.Recursive, dryRun, follow, wait, timeout,
         };
+        shared.AddTo(command);
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            var mode = new ApplyMode(parsed.GetValue(serverSide), parsed.GetValue(force), parsed.GetValue(manager));
-            if (mode is { ForceConflicts: true, IsServerSide: false })
-            {
-                throw new InputException("--force-conflicts applies only to server-side apply: add --server-side");
-            }
-
+            var settings = shared.Read(parsed);
             var waitTime = WaitTimeOf(parsed.GetValue(wait), parsed.GetValue(follow), timeout.Find(parsed));
 
             // Read the files first, so that their errors are reported even without a server.
             var manifests = await files.ReadAsync(parsed, terminal, cancellationToken);
             using var cluster = options.Connect(parsed, terminal);
             var (applied, failures) =
-                await RunAsync(cluster, manifests, parsed.GetValue(dryRun), terminal, cancellationToken, mode);
+                await RunAsync(cluster, manifests, parsed.GetValue(dryRun), terminal, cancellationToken, settings);
             if (failures > 0) return ExitCode.Failed;
             if (parsed.GetValue(dryRun)) return ExitCode.Success;
             var objects = applied.Select(one => one.Object);
@@ -81,50 +73,18 @@ internal static class ApplyCommand
         return timeout == TimeSpan.Zero ? Timeout.InfiniteTimeSpan : timeout ?? TimeSpan.FromMinutes(5);
     }
 
-    private static Option<bool> ServerSideOption() => new("--server-side")
-    {
-        Description = "Merge on the server, which tracks the owner of each field and reports conflicts",
-    };
-
-    private static Option<string?> FieldManagerOption() => new("--field-manager")
-    {
-        Description = "The name under which the applied fields are owned; by default the name that kubectl uses",
-        HelpName = "NAME",
-    };
-
     /// <summary>Applies all manifests and prints one line for each. A failure does not stop the others.</summary>
-    public static async Task<(IReadOnlyList<Applied> Applied, int Failures)> RunAsync(
-        Cluster cluster, IReadOnlyList<ManifestItem> manifests,
-            bool isDryRun, Terminal terminal, CancellationToken cancellationToken, ApplyMode? mode = null)
+    public static Task<(IReadOnlyList<Applied> Applied, int Failures)> RunAsync(
+        Cluster cluster, IReadOnlyList<ManifestItem> manifests, bool isDryRun, Terminal terminal,
+        CancellationToken cancellationToken, ApplySettings? settings = null)
     {
-        var applier = new Applier(cluster.Client, cluster.Discovery.ServedAsync, cluster.Namespace, isDryRun)
+        var suffix = isDryRun ? " (server dry run)" : "";
+        var run = new ApplyRun(cluster, terminal, settings ?? new(new ApplyMode()), isDryRun)
         {
-            IsNamespaceFixed = cluster.HasExplicitNamespace,
-            Mode = mode ?? new(),
+            OnApplied = (manifest, applied) => terminal.Out.WriteLine(
+                applied is null ? $"{manifest.Label} not checked: {DryRun.NotValidated}" : $"{applied}{suffix}"),
+            OnPruned = item => terminal.Out.WriteLine($"{ObjectLabel.Of(item)} pruned{suffix}"),
         };
-        var done = new List<Applied>();
-        var failures = 0;
-        foreach (var manifest in Manifests.Ordered(manifests))
-        {
-            try
-            {
-                var applied = await ProgressIndicator.ShowAsync(
-                    terminal, $"applying {manifest.Location}", applier.ApplyAsync(manifest, cancellationToken));
-                terminal.Out.WriteLine(isDryRun ? $"{applied} (server dry run)" : applied.ToString());
-                done.Add(applied);
-            }
-            catch (ApiException rejection)
-            {
-                terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
-                failures++;
-            }
-            catch (Client.Yaml.ManifestException broken)
-            {
-                terminal.Error.WriteLine($"error: {broken.Message}");
-                failures++;
-            }
-        }
-
-        return (done, failures);
+        return run.RunAsync(manifests, cancellationToken);
     }
 }

@@ -219,12 +219,25 @@ internal static class DeleteCommand
             IsNamespaceFixed = cluster.HasExplicitNamespace,
         };
         var targets = new List<ResourceKey>();
-        foreach (var manifest in await Manifests.ReadAsync(paths, terminal.In, cancellationToken, isRecursive))
+        var manifests = await Manifests.ReadAsync(paths, terminal.In, cancellationToken, isRecursive);
+        var defined = manifests.Where(manifest => manifest.Kind.Kind == "CustomResourceDefinition")
+            .Select(crd => (crd.Body.Text("spec", "group"), crd.Body.Text("spec", "names", "kind"))).ToHashSet();
+        foreach (var manifest in manifests)
         {
             if (manifest.Name.Length == 0)
             {
                 throw new UserException(
                     $"{manifest.Location}: metadata.name is missing; delete needs the object's name");
+            }
+
+            if (defined.Contains((manifest.Kind.Group, manifest.Kind.Kind)))
+            {
+                // If its definition is gone, so is the object, and the definition is reported as missing.
+                var served = await cluster.Discovery.ServedAsync(cancellationToken);
+                if (!served.Any(one => one.Group == manifest.Kind.Group && one.Kind.Kind == manifest.Kind.Kind))
+                {
+                    continue;
+                }
             }
 
             var resource = await applier.ResourceOf(manifest, cancellationToken);

@@ -41,7 +41,8 @@ internal static class PlanCommand
             IsNamespaceFixed = cluster.HasExplicitNamespace,
         };
         var admitted = new List<ResourceObject>();
-        foreach (var manifest in Manifests.Ordered(manifests))
+        var ordered = await ApplyOrder.OfAsync(cluster.Client, manifests, cluster.Namespace, cancellationToken);
+        foreach (var manifest in ordered)
         {
             // Admission fills in the defaults.
             if (await dryRun.ApplyAsync(manifest, cancellationToken) is { } applied) admitted.Add(applied.Object);

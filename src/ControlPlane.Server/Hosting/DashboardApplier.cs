@@ -26,11 +26,12 @@ internal sealed partial class DashboardApplier(ApiServerHost api, Caller caller)
         // The copy affects only objects that the user may create, as the originals do in a server-side dry run.
         await using var dryRun = new DryRun(client, ServedAsync, defaultNamespace)
         {
+            Mode = applier.Mode,
             CopySource = api.Client,
             AuthorizeCreate = key => Require(AccessRequest.For("create", key.Resource, key.Namespace)),
         };
         var results = new List<ManifestResult>();
-        foreach (var manifest in Manifests.Ordered(manifests))
+        foreach (var manifest in await OrderAsync(client, manifests, defaultNamespace, cancellationToken))
         {
             warnings.Clear();
             var label = $"{manifest.Kind.Kind.ToLowerInvariant()}/{manifest.Name}";
@@ -44,8 +45,7 @@ internal sealed partial class DashboardApplier(ApiServerHost api, Caller caller)
                     : new(ObjectLabel.Of(applied.Object), applied.Outcome, [.. warnings.Distinct()])
                     {
                         After = applied.Object,
-                        Before = isDryRun && applied.Outcome != "created"
-                            ? await client.GetAsync(applied.Object.Key, cancellationToken) : null,
+                        Before = applied.Before,
                     });
             }
             catch (Exception rejection) when (rejection is ApiException or ManifestException)
@@ -55,6 +55,19 @@ internal sealed partial class DashboardApplier(ApiServerHost api, Caller caller)
         }
 
         return isDryRun ? await PlanAsync(results, dryRun, cancellationToken) : new(results, null);
+    }
+
+    private static async Task<List<ManifestItem>> OrderAsync(
+        IResourceClient client, IReadOnlyList<ManifestItem> manifests, string @namespace, CancellationToken stop)
+    {
+        try
+        {
+            return await ApplyOrder.OfAsync(client, manifests, @namespace, stop);
+        }
+        catch (ManifestException duplicate)
+        {
+            throw ApiErrors.BadRequest(WithLine(duplicate.Message).Replace(" at line:", " at line "));
+        }
     }
 
     private static IReadOnlyList<ManifestItem> Parse(ReadOnlyMemory<byte> content)

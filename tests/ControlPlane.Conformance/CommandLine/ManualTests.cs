@@ -53,6 +53,10 @@ public sealed partial class ManualTests
         RunAsync("docs/guides/permissions.md", Kubectl.Newest, edit: page => RunningCluster + page);
 
     [SlowFact]
+    public Task A_directory_stays_in_step_as_the_page_shows() =>
+        RunAsync("docs/guides/manifests.md", Kubectl.Newest, edit: page => RunningCluster + page);
+
+    [SlowFact]
     public Task Queues_get_the_shares_that_the_page_shows() => RunAsync("docs/guides/queues.md", Kubectl.Newest);
 
     // PluginTests covers the same workflow in .ci/run.

@@ -141,7 +141,8 @@ internal static class ApplyTemplates
             Kind = "Gadget", Plural = "gadgets", ApiVersions = ["apply.test/v1", "apply.test/v2"], Subresources = [],
         },
         new("ConfigMap", "configmaps", ["v1"], "data: {a: {$one: [u, v]}, b: {$one: [u, v]}, c: u}"),
-        new("Secret", "secrets", ["v1"], "{data: {a: {$one: [dQ==, dg==]}}, stringData: {b: {$one: [u, v]}}}"),
+        // A key that leaves stringData is removed here, and stays in Kubernetes.
+        new("Secret", "secrets", ["v1"], "{data: {a: {$one: [dQ==, dg==]}}, stringData!: {b!: {$one: [u, v]}}}"),
         new("PodTemplate", "podtemplates", ["v1"], "template!: {metadata: {labels: {a: u}}, spec!: SPEC}"
             .Replace("SPEC", PodSpec.ReplaceLineEndings(" "))),
         new("Service", "services", ["v1"], """

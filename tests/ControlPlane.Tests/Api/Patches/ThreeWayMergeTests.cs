@@ -15,9 +15,9 @@ public sealed class ThreeWayMergeTests
     [InlineData("""{"m":{"a":1,"b":2}}""", """{"m":{"b":3}}""", """{"m":{"a":1,"b":2,"x":9}}""",
         """{"m":{"b":3,"x":9}}""")]
     [InlineData(null, """{"a":2}""", """{"a":1,"b":2}""", """{"a":2,"b":2}""")]
-    // A null has no effect unless the field was applied before.
-    [InlineData(null, """{"a":null}""", """{"a":1}""", """{"a":1}""")]
-    [InlineData("""{"a":null}""", """{"a":null}""", """{"a":1}""", """{"a":1}""")]
+    // A null also removes the field of another writer.
+    [InlineData(null, """{"a":null}""", """{"a":1}""", "{}")]
+    [InlineData("""{"a":null}""", """{"a":null}""", """{"a":1}""", "{}")]
     [InlineData("""{"a":5}""", """{"a":null}""", """{"a":1}""", "{}")]
     // Containers are matched by name. Server defaults and injected sidecars are preserved, and a container dropped from
     // the file is removed.

@@ -36,7 +36,8 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
     // Each must print the server's error.
     private static readonly string[] PrintErrors =
     [
-        "apply -f FILES/job.yaml", "plan -f FILES/job.yaml", "get pod/p", "describe pod/p", "delete pod/p", "logs p",
+        "apply -f FILES/job.yaml", "diff -f FILES/job.yaml", "plan -f FILES/job.yaml",
+        "get pod/p", "describe pod/p", "delete pod/p", "logs p",
         "doctor", "status", "version", "dashboard", "dashboard token", "token create", "move-leader", "usage",
         "workflow stop r", "workflow retry r", "snapshot save FILES/snapshot",
         "job run true", "job list", "job logs j", "job fetch j", "job retry j", "job cancel j", "job delete j",

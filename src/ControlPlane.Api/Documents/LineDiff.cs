@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace ControlPlane.Dashboard.Live;
+namespace ControlPlane.Api.Documents;
 
 /// <summary>A line-based diff in the style of <c>diff -u</c>.</summary>
 internal static class LineDiff
