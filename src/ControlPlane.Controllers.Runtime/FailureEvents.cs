@@ -1,4 +1,5 @@
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Client.Events;
 
 namespace ControlPlane.Controllers.Runtime;
@@ -24,6 +25,19 @@ internal static class FailureEvents
     {
         context.Logger.ObjectProblem(controller, item.Key, problem);
         context.Events.RecordWarning(controller, item, reason, problem);
+    }
+
+    /// <summary>Reports that a <see cref="LoopBrake"/> slows an object, or no longer does.</summary>
+    public static void ReportLoop(
+        this ControllerContext context, string controller, ResourceObject item, string loop, bool hasEnded)
+    {
+        var problem = $"{controller} is slowed down, because it {loop}";
+        if (!hasEnded) context.ReportProblem(controller, item, "ReconcileLoop", problem);
+        else
+        {
+            var message = Resolutions.MessageFor(problem);
+            context.Events.Record(controller, new(item.Key, item.Uid, null, "Normal", Resolutions.Reason, message));
+        }
     }
 
     public static void RecordWarning(

@@ -14,6 +14,10 @@ internal sealed class PlanAttempt(IReadOnlySet<string>? heldGroups = null)
     // The same for large documents, of which the server validates only a few in a second.
     private const int SimilarRejectedBytesMax = 4 << 20;
 
+    // Enough to recognize a loop, which repeats all its writes.
+    private const int ChangesMax = 16;
+
+    private readonly List<PlanWrite> _changes = [];
     private readonly ConcurrentDictionary<GroupVersionKind, long> _writes = [];
     private readonly ConcurrentDictionary<(ResourceKey Key, string Before), string> _versions = [];
     private readonly Lock _lock = new();
@@ -49,6 +53,7 @@ internal sealed class PlanAttempt(IReadOnlySet<string>? heldGroups = null)
         {
             PlanOutcome outcome = _isOutdated ? new PlanOutcome.Outdated(_writes) : new PlanOutcome.Succeeded(_writes);
             if (_rejection is { } rejection) outcome = new PlanOutcome.Rejected(_writes, rejection);
+            if (_changes.Count > 0) outcome = outcome with { Changes = _changes };
             return _rejectedGroups.Count == 0 ? outcome : outcome with { RejectedGroups = _rejectedGroups };
         }
     }
@@ -77,6 +82,14 @@ internal sealed class PlanAttempt(IReadOnlySet<string>? heldGroups = null)
 
     public void RecordRevision(ResourceDescriptor resource, long revision) =>
         _writes.AddOrUpdate(resource.Kind, revision, (_, highest) => Math.Max(highest, revision));
+
+    public void RecordChange(ResourceKey key, WriteVerb verb)
+    {
+        lock (_lock)
+        {
+            if (_changes.Count < ChangesMax) _changes.Add(new(key, verb));
+        }
+    }
 
     public void RecordWrite(ResourceObject written, string? before = null)
     {

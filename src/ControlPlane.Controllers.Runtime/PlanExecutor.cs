@@ -155,15 +155,19 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
                     attempt.RecordWrite(
                         await _applier.UpdateAsync(child, attempt.VersionAfter(child.Key, version), cancellationToken),
                         version);
+                    attempt.RecordChange(child.Key, WriteVerb.Patch);
                     break;
                 case PlanStep.Patch patch:
                     attempt.RecordWrite(await client.PatchAsync(patch.Key, SubresourceOf(patch), patch.Kind,
                         Encode(WithPrecondition(patch, attempt)), _query, cancellationToken), patch.ResourceVersion);
+                    var verb = patch.Subresource == "status" ? WriteVerb.PatchStatus : WriteVerb.Patch;
+                    attempt.RecordChange(patch.Key, verb);
                     break;
                 case PlanStep.Delete delete:
                     attempt.RecordWrite(await client.DeleteAsync(delete.Key,
                         new(delete.Propagation, delete.GracePeriodSeconds, delete.Uid, delete.ResourceVersion),
                         cancellationToken));
+                    attempt.RecordChange(delete.Key, WriteVerb.Delete);
                     break;
                 case PlanStep.Respond(var offer, var response):
                     var closed = await client.RespondToOfferAsync(offer, response, _query, cancellationToken);
@@ -221,6 +225,7 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
             attempt.RecordWrite(await (create.IsApply
                 ? _applier.CreateAsync(key, create.Document, cancellationToken)
                 : client.CreateAsync(create.Resource, key.Namespace, body, QueryOf(create), cancellationToken)));
+            if (key.Name.Length > 0) attempt.RecordChange(key, WriteVerb.Create);
             if (create.Announcement is { } announcement) events.Record(component, announcement);
         }
         catch (ApiException rejection) when (rejection.IsAlreadyExists)

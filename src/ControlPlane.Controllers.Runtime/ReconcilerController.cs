@@ -38,12 +38,14 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
     private readonly ConcurrentDictionary<ObjectName, OwnWrites> _ownWrites = [];
     private readonly ConcurrentDictionary<ObjectName, HeldCreates> _heldCreates = [];
     private readonly ConcurrentDictionary<ObjectName, RejectedGroups> _rejectedGroups = [];
+    private readonly LoopBrake _brake;
 
     public ReconcilerController(ControllerContext context, TReconciler reconciler, int workers)
         : base(context, TReconciler.Name, workers)
     {
         _reconciler = reconciler;
         Executor = new(context.Client, context.Events, Name);
+        _brake = new((item, loop, hasEnded) => context.ReportLoop(Name, item, loop, hasEnded));
         var interest = TReconciler.Interest;
         _primary = context.Informers.For(interest.Primary);
         _informers = [_primary, .. interest.Sources.Select(InformerOf).Where(other => other != _primary).Distinct()];
@@ -51,6 +53,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
             .Select(InformerOf)];
         _current = [.. interest.Sources.Where(source => source.IsCurrent).Select(InformerOf)];
         _owned = [.. interest.Sources.Where(source => source.IsOwned).Select(source => source.Resource).Distinct()];
+        _primary.OnChange(change => _brake.OnChange(change.Name, changed: null));
         _primary.OnChange(interest.Concerns is { } concerns
             ? change =>
                 Enqueue(change.Latest, (change, concerns), static state => AffectedKeys(state.change, state.concerns))
@@ -77,7 +80,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
 
     protected override async Task<SyncResult> SyncAsync(ObjectName key, CancellationToken cancellationToken)
     {
-        if (AwaitsOwnWrites(key) is { } remaining) return SyncResult.Done(remaining, keepsBackoff: true);
+        if (DelayOf(key) is { } remaining) return SyncResult.Done(remaining, keepsBackoff: true);
 
         var world = await SnapshotAsync(key, cancellationToken);
         if (world.Get<T>(key.Namespace, key.Name) is not { } resource)
@@ -109,6 +112,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
     {
         var now = Context.Time.GetUptime();
         TrackWrites(key, outcome.Writes, now);
+        if (ObjectOf(key) is { } item && _brake.End(key, item, outcome, now) is { } quiet) Queue.AddAfter(key, quiet);
         Context.ReportFailures(Name, key, plan);
         if (outcome is PlanOutcome.Rejected || outcome.RejectedGroups.Count > 0 || plan.Failures.Count > 0)
         {
@@ -216,8 +220,15 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
                 continue;
             }
 
-            Queue.AddAfter(new(T.Resource.IsNamespaced ? owned.Namespace : null, owner.Name), delay);
+            EnqueueFor(owned, new(T.Resource.IsNamespaced ? owned.Namespace : null, owner.Name), delay);
         }
+    }
+
+    private void EnqueueFor(ResourceObject changed, ObjectName key, TimeSpan delay)
+    {
+        var isItself = changed.Key == new ResourceKey(T.Resource, key.Namespace, key.Name);
+        _brake.OnChange(key, isItself ? null : changed);
+        Queue.AddAfter(key, delay);
     }
 
     private void Enqueue(ResourceObject changed, CacheWorld world,
@@ -230,7 +241,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
     {
         try
         {
-            foreach (var name in names(state)) Queue.AddAfter(name, delay);
+            foreach (var name in names(state)) EnqueueFor(changed, name, delay);
         }
         catch (Exception error)
         {
@@ -292,7 +303,11 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
         return rejected.NextRetry - now;
     }
 
-    protected TimeSpan? AwaitsOwnWrites(ObjectName key)
+    /// <summary>Returns how long a reconcile must wait, for its earlier writes or because it is in a loop.</summary>
+    protected TimeSpan? DelayOf(ObjectName key) => AwaitsOwnWrites(key)
+        ?? (ObjectOf(key) is { } item ? _brake.Begin(key, item, Context.Time.GetUptime()) : null);
+
+    private TimeSpan? AwaitsOwnWrites(ObjectName key)
     {
         if (!_ownWrites.TryGetValue(key, out var writes)) return null;
         foreach (var informer in _triggers)
@@ -344,6 +359,7 @@ internal class ReconcilerController<T, TReconciler> : KeyedController<ObjectName
 
     protected virtual void Forget(ObjectName key)
     {
+        _brake.Forget(key);
         _ownWrites.TryRemove(key, out _);
         _heldCreates.TryRemove(key, out _);
         _rejectedGroups.TryRemove(key, out _);

@@ -53,7 +53,7 @@ internal sealed class PluginController<T, TReconciler> : ReconcilerController<T,
 
     protected override async Task<SyncResult> SyncAsync(ObjectName key, CancellationToken cancellationToken)
     {
-        if (AwaitsOwnWrites(key) is { } remaining) return SyncResult.Done(remaining, keepsBackoff: true);
+        if (DelayOf(key) is { } remaining) return SyncResult.Done(remaining, keepsBackoff: true);
 
         var world = await SnapshotAsync(key, cancellationToken);
         var resourceKey = new ResourceKey(T.Resource, key.Namespace, key.Name);

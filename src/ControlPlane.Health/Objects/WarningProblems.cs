@@ -16,7 +16,6 @@ internal static class WarningProblems
             .Select(name => (Item: cluster.Find(new(Node.Resource, null, name))!, Uid: name));
         var subjects = cluster.WithEvents.Select(item => (Item: item, item.Object.Uid)).Concat(nodes);
         return subjects.Where(one => !one.Item.Metadata.IsBeingDeleted)
-            .Where(one => one.Item.View is not CustomView { HasOutcome: true })
             .Select(one => Diagnose(cluster, one.Item, one.Uid)).OfType<ClusterProblem>();
     }
 
@@ -27,6 +26,7 @@ internal static class WarningProblems
             from warning in cluster.WarningsAbout(uid)
             let rule = WarningReasons.RuleOf(warning.Reason, item.View)
             where rule is not null && cluster.Now - ClusterSnapshot.TimeOf(warning) < rule.AgeMax
+            where item.View is not CustomView { HasOutcome: true } || !WarningReasons.IsInOutcome(rule)
             where Applies(warning, item) && !IsResolved(warning)
             orderby rule.Rank
             select ProblemOf(cluster.RootOf(item), item, warning, rule);

@@ -41,9 +41,12 @@ internal static class WarningReasons
         },
         ["PortUnavailable"] = NotFullyServed with { AgeMax = EventLifetime },
         ["BudgetExceeded"] = NotFullyServed with { AgeMax = EventLifetime },
+        ["ReconcileLoop"] = new("is in a reconcile loop", ProblemRank.Waiting, RetryAgeMax),
         ["ReconcileFailed"] = NotReconciled,
         ["WriteRejected"] = NotReconciled,
         ["SetAside"] = NotReconciled,
+        ["CallResultNotStored"] = Unresolved("has a call whose result is not stored", EventLifetime),
+        ["CallResultsLost"] = Unresolved("has lost the results of its calls", RetryAgeMax),
         ["CannotOwn"] = NotReconciled,
         ["FailedUpdate"] = NotReconciled,
         ["FailedDelete"] = NotReconciled,
@@ -104,7 +107,7 @@ internal static class WarningReasons
         ],
         ["it is over, and the work goes on"] =
         [
-            "CallResultNotStored", "ClockMovedBack", "FailedPreStopHook", "NetworkRestored", "NotDeleted",
+            "ClockMovedBack", "FailedPreStopHook", "NetworkRestored", "NotDeleted",
             "NotRebalanced", "OfferExpired", "TooManyMissedTimes",
         ],
         ["no workload is affected, and a drain reports what the budget blocks"] =
@@ -127,6 +130,9 @@ internal static class WarningReasons
         if (reason == "PortUnavailable" && about is not Service) return null;
         return Reported.GetValueOrDefault(reason ?? "");
     }
+
+    /// <summary>Returns whether a plug-in also records such a warning in its object's outcome.</summary>
+    public static bool IsInOutcome(WarningRule rule) => rule == NotReconciled;
 
     // No event ends it, so it may be over. It is only a warning, and is posted only if it is repeated.
     private static WarningRule Unresolved(string what, TimeSpan ageMax) =>
