@@ -1,5 +1,6 @@
 using System.Reflection;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Control;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Records;
 using ControlPlane.Controllers.Runtime.Plugins;
@@ -39,7 +40,7 @@ internal static class DeclarationWriter
         var sources = interests.SelectMany(interest => interest.Sources).ToList();
         var admission = AdmissionHandlers.Of(assembly);
         var definitions = RecordKinds.DefinitionsIn(assembly);
-        return new()
+        var declaration = new JsonObject
         {
             ["defines"] = new JsonArray([.. definitions.Select(definition => (JsonNode)definition.Metadata.Name)]),
             ["schemas"] = new JsonObject(definitions.Select(definition => KeyValuePair.Create(
@@ -51,6 +52,36 @@ internal static class DeclarationWriter
             ["defaults"] = ListOf(admission.Defaulted),
             ["validates"] = ListOf(admission.Reviewed),
         };
+        JsonNode[] needs = [.. interests.SelectMany(interest => interest.Rights).Select(ToJson)];
+        if (needs.Length > 0) declaration["needs"] = new JsonArray(needs);
+        if (WritersIn(assembly) is { Count: > 0 } writers) declaration["writers"] = writers;
+        return declaration;
+    }
+
+    private static JsonObject ToJson(Interest.Right right)
+    {
+        var json = new JsonObject { ["verb"] = right.Verb, ["group"] = right.Group, ["resource"] = right.Resource };
+        json.SetTexts("names", right.Names);
+        return json;
+    }
+
+    // The role of each kind by its qualified name.
+    private static JsonObject WritersIn(Assembly assembly)
+    {
+        var writers = new JsonObject();
+        foreach (var type in assembly.GetTypes().OrderBy(type => type.FullName, StringComparer.Ordinal))
+        {
+            if (type.GetCustomAttribute<ResourceAttribute>() is not { WritableBy: { } role } kind) continue;
+            if (role is not ("edit" or "admin") || kind.IsExternal || kind.IsClusterScoped)
+            {
+                throw new ArgumentException($"[Resource] on {type.Name} has WritableBy = \"{role}\": write \"edit\" or "
+                    + "\"admin\", and only on a namespaced kind that the plug-in defines");
+            }
+
+            writers[$"{kind.Plural}.{kind.ApiVersion.Split('/')[0]}"] = role;
+        }
+
+        return writers;
     }
 
     private static JsonArray ListOf(IEnumerable<ResourceDescriptor> resources) =>

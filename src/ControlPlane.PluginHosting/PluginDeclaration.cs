@@ -27,6 +27,9 @@ internal sealed record PluginDeclaration(JsonObject Document)
     private static readonly string[] Change = ["get", "update", "patch"];
     private static readonly string[] AllVerbs = [.. Read, "create", "update", "patch", "delete"];
 
+    /// <summary>The roles to which a plug-in can open its kinds.</summary>
+    public static ImmutableArray<string> WriterRoles { get; } = ["edit", "admin"];
+
     /// <summary>Returns the name of the Secret with the key that encrypts a plug-in's call results.</summary>
     public static string KeySecretOf(string plugin) => $"plugin-key.{plugin}";
 
@@ -36,6 +39,10 @@ internal sealed record PluginDeclaration(JsonObject Document)
     /// <summary>Returns the qualified resource names in one of the lists, such as <c>owns</c>.</summary>
     public IEnumerable<string> NamesIn(string list) => list == "defines" ? Document.Texts(list)
         : Document.Items(list).Select(kind => $"{kind.Text("resource")}.{kind.Text("group")}".TrimEnd('.'));
+
+    /// <summary>Returns the kinds that it defines, and lets the users of a role write.</summary>
+    public List<string> WritableBy(string role) =>
+        NamesIn("defines").Where(name => Document.Text("writers", name) == role).ToList();
 
     /// <summary>Returns the rules that the plug-in needs, which apply in all namespaces.</summary>
     public ImmutableArray<PluginRule> RulesFor(string plugin)
@@ -62,6 +69,8 @@ internal sealed record PluginDeclaration(JsonObject Document)
             same.Key.Group, same.Key.Resource,
             [.. AllVerbs.Where(verb => same.Any(grant => grant.Verbs.Contains(verb)))], [])).ToList();
         if (defined.Count > 0) rules.Add(new(Extensions, Definitions, ["update", "patch"], [.. defined]));
+        rules.AddRange(Document.Items("needs").DistinctBy(need => need.ToJsonString()).Select(need =>
+            new PluginRule(need.Text("group"), need.Text("resource"), [need.Text("verb")], [.. need.Texts("names")])));
         rules.Add(new("", "secrets", ["get"], [KeySecretOf(plugin)]));
         // The addresses of the servers, from each of which it receives reviews.
         if (Document.Count("validates") > 0) rules.Add(new("", "endpoints", ["get"], ["kubernetes"]));

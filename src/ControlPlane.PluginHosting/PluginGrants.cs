@@ -43,6 +43,7 @@ internal static class PluginGrants
             role["rules"] = new JsonArray([.. declaration.RulesFor(plugin).Select(rule => rule.ToDocument())]));
         await ApplyOneAsync(Bindings, binding => Bind(binding, account.Name, plugin));
         await ApplyNamespaceRightsAsync(client, plugin, rights, cancellationToken);
+        await ApplyWriterRolesAsync(client, plugin, declaration, cancellationToken);
         await EnsureKeyAsync(client, plugin, cancellationToken);
         return account.As<ServiceAccount>();
 
@@ -54,6 +55,7 @@ internal static class PluginGrants
     public static async Task DeleteAsync(IResourceClient client, string plugin, CancellationToken cancellationToken)
     {
         await ApplyNamespaceRightsAsync(client, plugin, NamespaceRights.None, cancellationToken);
+        await ApplyWriterRolesAsync(client, plugin, declaration: null, cancellationToken);
         foreach (var resource in Resources)
         {
             await client.DeleteIfExistsAsync(KeyOf(resource, plugin), cancellationToken);
@@ -71,10 +73,38 @@ internal static class PluginGrants
             {
                 var plugin = item.ToDocument().Text("metadata", "labels", PluginArchive.Label);
                 if (kept.Contains(plugin)) continue;
-                if (item.Key == KeyOf(resource, plugin)) await client.DeleteIfExistsAsync(item.Key, cancellationToken);
+                var isOwn = item.Key == KeyOf(resource, plugin)
+                    || PluginDeclaration.WriterRoles.Any(role => item.Key == WriterRoleOf(plugin, role));
+                if (isOwn) await client.DeleteIfExistsAsync(item.Key, cancellationToken);
                 if (item.Key != NamespacedRoleOf(plugin)) continue;
                 await ApplyNamespaceRightsAsync(client, plugin, NamespaceRights.None, cancellationToken);
             }
+        }
+    }
+
+    private static ResourceKey WriterRoleOf(string plugin, string role) =>
+        new(ClusterRole.Resource, null, $"plugin.{plugin}:{role}");
+
+    private static async Task ApplyWriterRolesAsync(
+        IResourceClient client, string plugin, PluginDeclaration? declaration, CancellationToken cancellationToken)
+    {
+        foreach (var role in PluginDeclaration.WriterRoles)
+        {
+            var key = WriterRoleOf(plugin, role);
+            if (declaration?.WritableBy(role) is not [_, ..] kinds)
+            {
+                if (await client.FindAsync(key, cancellationToken) is null) continue;
+                await client.DeleteIfExistsAsync(key, cancellationToken);
+                continue;
+            }
+
+            var rules = kinds.Select(name => name.Split('.', 2)).Select(parts => new PluginRule(
+                parts[^1], parts[0], ["get", "list", "watch", "create", "update", "patch", "delete"], []));
+            await ApplyObjectAsync(client, key, plugin, document =>
+            {
+                document.Metadata().ObjectOrNew("labels")[$"{Rbac}/aggregate-to-{role}"] = "true";
+                document["rules"] = new JsonArray([.. rules.Select(rule => rule.ToDocument())]);
+            }, cancellationToken);
         }
     }
 

@@ -32,6 +32,43 @@ public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interes
     /// <summary>The selectors of the kinds that are cached in part.</summary>
     internal ImmutableDictionary<GroupVersionKind, ListQuery> Queries { get; private init; } = [];
 
+    /// <summary>The rights of a plug-in beyond those for the kinds that it reconciles, owns and watches.</summary>
+    internal ImmutableArray<Right> Rights { get; private init; } = [];
+
+    /// <summary>
+    /// Declares that the reconciler reads objects of a kind, and changes them with <c>Plan.Patch</c>, without owning
+    /// them. Add <c>Watches</c> with a mapping function to react to their changes.
+    /// </summary>
+    /// <param name="subresource">Limits the right to a subresource, such as <c>scale</c>.</param>
+    public Interest Patches<T>(string? subresource = null) where T : class, IResource<T> =>
+        Watches<T>().Needs("patch", $"{T.Resource.QualifiedName}/{subresource}".TrimEnd('/'));
+
+    /// <summary>
+    /// Declares that the reconciler reads objects of a kind, and removes them with <c>Plan.Delete</c>, without owning
+    /// them.
+    /// </summary>
+    public Interest Deletes<T>() where T : class, IResource<T> =>
+        Watches<T>().Needs("delete", T.Resource.QualifiedName);
+
+    /// <summary>Declares any other right that a plug-in needs, such as <c>use</c> of a queue.</summary>
+    /// <param name="verb">An RBAC verb.</param>
+    /// <param name="resource"><c>PLURAL[.GROUP][/SUBRESOURCE]</c>, such as <c>queues.controlplane.dev</c>.</param>
+    /// <param name="names">The objects to which the right is limited. None means all.</param>
+    /// <exception cref="ArgumentException">The verb or the resource is empty, or has a wildcard.</exception>
+    public Interest Needs(string verb, string resource, params string[] names)
+    {
+        var path = resource.Split('/', 2);
+        var qualified = path[0].Split('.', 2);
+        if (verb.Length == 0 || qualified[0].Length == 0 || (verb + resource).Contains('*'))
+        {
+            throw new ArgumentException($"Needs(\"{verb}\", \"{resource}\") in the Interest is invalid: name one verb "
+                + "and one resource, as in Needs(\"use\", \"queues.controlplane.dev\")");
+        }
+
+        var plural = path.Length == 1 ? qualified[0] : $"{qualified[0]}/{path[1]}";
+        return this with { Rights = Rights.Add(new(verb, qualified.ElementAtOrDefault(1) ?? "", plural, [.. names])) };
+    }
+
     /// <summary>
     /// Caches only the matching objects of a kind that is already declared with <c>Owns</c> or <c>Watches</c>. The
     /// reconciler does not see the others.
@@ -132,6 +169,9 @@ public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interes
     /// </summary>
     public Interest WithOffers() => Owns<Framework>().Owns<Pod>()
         .Watches<Offer>(offer => [new(offer.Metadata.Namespace, offer.Spec.Framework)]);
+
+    /// <param name="Resource">The plural, with any subresource, as in an RBAC rule.</param>
+    internal sealed record Right(string Verb, string Group, string Resource, ImmutableArray<string> Names);
 
     /// <summary>A watched kind and its event handlers.</summary>
     /// <param name="IsOwned">Whether a change enqueues the object's controller.</param>

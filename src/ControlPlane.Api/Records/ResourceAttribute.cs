@@ -28,6 +28,12 @@ public sealed class ResourceAttribute(string apiVersion, string plural) : Attrib
     /// definition and waits until the kind is served. The record needs only the fields that the plug-in uses.
     /// </summary>
     public bool IsExternal { get; init; }
+
+    /// <summary>
+    /// The role whose users may write the kind once the plug-in is added: <c>edit</c>, which includes <c>admin</c>, or
+    /// <c>admin</c>. They can then make the plug-in use its own rights. By default only administrators may.
+    /// </summary>
+    public string? WritableBy { get; init; }
 }
 
 /// <summary>Shows a spec or status field as a column in <c>kubectl get</c>.</summary>

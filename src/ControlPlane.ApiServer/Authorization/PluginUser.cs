@@ -34,15 +34,23 @@ internal static class PluginUser
         var method = (request.Verb, request.Subresource) switch
         {
             ("get" or "list" or "watch", null) => "Watches",
-            ("create" or "delete", null) or ("get" or "update" or "patch", null or "status" or "scale") => "Owns",
+            ("patch", null) => "Patches",
+            ("delete", null) => "Deletes",
+            ("create", null) => "Owns",
             _ => null,
         };
-        if (method is null) return null;
+        var remedy = $" to the Interest of plug-in {plugin} and run controlplane plugin add again";
+        if (method is null)
+        {
+            var name = $"{$"{request.Resource}.{request.Group}".TrimEnd('.')}/{request.Subresource}".TrimEnd('/');
+            return $"; add .Needs(\"{request.Verb}\", \"{name}\"){remedy}";
+        }
+
         var builtIn = KindTable.Served.All
             .FirstOrDefault(resource => resource.Group == request.Group && resource.Plural == request.Resource);
         var call = builtIn is null
             ? $".{method}<T>(), where T is the record of {request.Resource}.{request.Group},"
             : $".{method}<{TypeOf(builtIn.Kind.Kind)}>()";
-        return $"; add {call} to the Interest of plug-in {plugin} and run controlplane plugin add again";
+        return $"; add {call}{remedy}";
     }
 }

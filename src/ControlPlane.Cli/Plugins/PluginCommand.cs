@@ -1,6 +1,4 @@
-using System.Collections.Immutable;
 using System.CommandLine;
-using ControlPlane.Api.Quantities;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.PluginHosting;
 using ControlPlane.Server.Hosting;
@@ -124,31 +122,26 @@ internal static class PluginCommand
             Description = "The plug-in's source file, project file or project directory",
             HelpName = "FILE.cs | DIR",
         };
-        var variables = new Option<string[]>("--env")
-        {
-            Description = "Set an environment variable of the plug-in. Repeatable. Earlier values are not kept",
-            HelpName = "NAME=VALUE",
-        };
+        var settingOptions = new PluginSettingOptions();
         var dryRun = new Option<bool>("--dry-run") { Description = "Build it and print its rights, but store nothing" };
-        var allowIn = PluginNamespaces.NewOption();
-        var heapLimit = HeapLimitOption();
         var force = PluginActivation.ForceOption();
         var wait = PluginActivation.WaitOption();
         var command = new CommandWithExamples(
-            "add", "Build a plug-in and run it on the leader, replacing any previous version.", """
+            "add", "Build a plug-in and run it on the leader, in place of any previous version, with its settings.", """
             controlplane plugin add website.cs
             controlplane plugin add ./tickets --env TICKET_URL=https://tickets.example.com
             controlplane plugin add tenant.cs --allow-in shop
-            """) { file, variables, allowIn, heapLimit, dryRun, force, wait };
+            """) { file, dryRun, force, wait };
+        settingOptions.AddTo(command);
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             var build = PluginBuild.For(parsed.GetValue(file)!);
             var name = build.Name;
-            var environment = ParseVariables(parsed.GetValue(variables) ?? []);
-            var namespaces = PluginNamespaces.Parse(parsed.GetValue(allowIn) ?? []);
-            var heapLimitBytes = ParseHeapLimit(parsed.GetValue(heapLimit));
+            var changes = settingOptions.Read(parsed);
             using var cluster = parsed.GetValue(dryRun) ? null : options.Connect(parsed, terminal);
+            var archive = cluster is null ? null : await PluginLookup.FindAsync(cluster, name, cancellationToken);
+            var (environment, namespaces, heapLimitBytes) = changes.ApplyTo(archive?.Current);
             var directory = Directory.CreateTempSubdirectory("controlplane-plugin-").FullName;
             try
             {
@@ -156,9 +149,7 @@ internal static class PluginCommand
                     terminal, $"building {build.Source}", build.RunAsync(directory, environment, cancellationToken));
                 var rights = PluginNamespaces.RightsOf(declaration, namespaces);
                 PluginDescription.PrintRights(terminal.Out, name, declaration, rights);
-                var archive = cluster is null ? null : await PluginLookup.FindAsync(cluster, name, cancellationToken);
-                var earlier = archive?.Current;
-                PluginNamespaces.Warn(terminal, rights, earlier?.NamespaceRights);
+                PluginNamespaces.Warn(terminal, rights);
                 if (cluster is null) return ExitCode.Success;
                 var activation = new PluginActivation(cluster, terminal, name, parsed.GetValue(wait));
                 await activation.CheckAsync(declaration, parsed.GetValue(force), cancellationToken);
@@ -167,11 +158,10 @@ internal static class PluginCommand
                 {
                     Added = Timestamps.Format(TimeProvider.System.GetUtcNow()),
                     Declaration = declaration,
-                    Variables = WithSettings(environment, heapLimitBytes ?? earlier?.HeapLimitBytes, rights),
+                    Variables = PluginSettingOptions.ToVariables(environment, heapLimitBytes, rights),
                 }, cancellationToken);
                 terminal.Out.WriteLine(revision is null ? $"{name} is unchanged"
                     : $"{name} added as revision {revision.Number}; check its status with: controlplane plugin list");
-                if (earlier is not null) WarnOfDroppedVariables(terminal, name, earlier, environment.Keys);
                 await AllowViewingAsync(cluster, terminal, name, declaration, cancellationToken);
                 await activation.WaitAsync(cancellationToken);
             }
@@ -190,53 +180,6 @@ internal static class PluginCommand
     {
         if (await PluginObjects.AllowViewingAsync(cluster.Client, name, declaration, stop) is not { } role) return;
         terminal.Out.WriteLine($"the role view can read its kinds, through the ClusterRole {role}");
-    }
-
-    private static void WarnOfDroppedVariables(
-        Terminal terminal, string name, PluginRevision earlier, IEnumerable<string> variables)
-    {
-        if (earlier.VariableNames.Except(variables).ToList() is not [_, ..] dropped) return;
-        terminal.Error.WriteLine($"warning: it runs without {string.Join(", ", dropped)}, "
-            + $"which revision {earlier.Number} had; add it again with --env for each that it needs, or "
-            + $"undo this with: controlplane plugin rollback {name}");
-    }
-
-    private static Option<string> HeapLimitOption() => new("--heap-limit")
-    {
-        Description = "The most memory that its heap may use (default: that of the previous revision, or 256Mi)",
-        HelpName = "SIZE",
-    };
-
-    private static long? ParseHeapLimit(string? text)
-    {
-        const long MinBytes = 64L << 20, MaxBytes = 64L << 30;
-        if (text is null) return null;
-        return Quantity.TryParse(text, out var size) && size.Value is >= MinBytes and <= MaxBytes ? size.Value
-            : throw new InputException($"--heap-limit: \"{text}\" is invalid: write a size from 64Mi to 64Gi");
-    }
-
-    private static ImmutableSortedDictionary<string, string> WithSettings(
-        ImmutableSortedDictionary<string, string> variables, long? heapLimitBytes, NamespaceRights rights)
-    {
-        if (!rights.IsEmpty) variables = variables.SetItem(PluginRevision.NamespaceRightsVariable, rights.Format());
-        return heapLimitBytes is null or PluginRevision.HeapLimitDefaultBytes ? variables
-            : variables.SetItem(PluginRevision.HeapLimitVariable, $"{heapLimitBytes}");
-    }
-
-    private static ImmutableSortedDictionary<string, string> ParseVariables(string[] assignments)
-    {
-        var variables = ImmutableSortedDictionary<string, string>.Empty;
-        foreach (var parts in assignments.Select(assignment => assignment.Split('=', 2)))
-        {
-            if ((parts.Length < 2 ? "write NAME=VALUE" : PluginEnvironment.ProblemOf(parts[0])) is { } problem)
-            {
-                throw new InputException($"--env: \"{parts[0]}\" is invalid: {problem}");
-            }
-
-            variables = variables.SetItem(parts[0], parts[1]);
-        }
-
-        return variables;
     }
 
     private static CommandWithExamples Describe(Terminal terminal)

@@ -127,6 +127,12 @@ internal static class PluginDescription
             PrintRules(output, rights.Rules);
         }
 
+        foreach (var role in PluginDeclaration.WriterRoles)
+        {
+            if (declaration.WritableBy(role) is not [_, ..] kinds) continue;
+            output.WriteLine($"The role {role} may write {string.Join(", ", kinds)}, and so make it use these rights.");
+        }
+
         if (declaration.NamesIn("validates").ToList() is [_, ..] admitted)
         {
             output.WriteLine(

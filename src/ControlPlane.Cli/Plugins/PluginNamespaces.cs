@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.CommandLine;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.Cli.Runtime;
@@ -12,20 +11,13 @@ internal static class PluginNamespaces
 {
     private const string Flag = "--allow-in";
 
-    public static Option<string[]> NewOption() => new(Flag)
-    {
-        Description = "Bind the further rights that its databases or restores need in this namespace. Repeatable. "
-            + "Earlier values are not kept",
-        HelpName = "NS",
-    };
-
     /// <exception cref="InputException">A name is invalid.</exception>
-    public static ImmutableArray<string> Parse(string[] names)
+    public static ImmutableArray<string> Parse(string flag, string[] names)
     {
         foreach (var name in names)
         {
             if (ObjectNames.Dns1123LabelProblem(name) is null) continue;
-            throw new InputException($"{Flag}: \"{name}\" is invalid: write the name of one namespace");
+            throw new InputException($"{flag}: \"{name}\" is invalid: write the name of one namespace");
         }
 
         return [.. names.Distinct().Order(StringComparer.Ordinal)];
@@ -41,18 +33,13 @@ internal static class PluginNamespaces
         return new(namespaces, [.. rules]);
     }
 
-    /// <summary>Warns if the flag is missing, has no effect, or lacks a namespace of the earlier revision.</summary>
-    public static void Warn(Terminal terminal, NamespaceRights rights, NamespaceRights? earlier)
+    /// <summary>Warns if the flag is missing, or has no effect.</summary>
+    public static void Warn(Terminal terminal, NamespaceRights rights)
     {
         if (rights.Rules.IsEmpty)
         {
             if (rights.Namespaces.IsEmpty) return;
             terminal.Error.WriteLine($"warning: {Flag} has no effect, because it owns no databases or restores");
-        }
-        else if (earlier?.Namespaces.Except(rights.Namespaces).ToList() is [_, ..] dropped)
-        {
-            terminal.Error.WriteLine($"warning: it can no longer write its databases or restores in "
-                + $"{string.Join(", ", dropped)}; add it again with {Flag} for each namespace that it needs");
         }
         else if (rights.Namespaces.IsEmpty)
         {

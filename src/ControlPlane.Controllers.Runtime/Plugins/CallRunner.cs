@@ -24,6 +24,9 @@ internal sealed class CallRunner(ControllerContext context, string plugin, strin
     // Results that can never be stored. The reconciler sees them until the process exits.
     private readonly ConcurrentDictionary<ResourceKey, CallResults> _volatile = [];
 
+    // The UIDs of the objects that have been seen with results, to notice the removal of the annotation.
+    private readonly ConcurrentDictionary<ResourceKey, string> _withResults = [];
+
     private volatile ResultCipher? _cipher;
 
     /// <summary>Returns the function that looks up an object's results by key and input.</summary>
@@ -32,6 +35,7 @@ internal sealed class CallRunner(ControllerContext context, string plugin, strin
         ResourceObject item, JsonObject document, CancellationToken cancellationToken)
     {
         var stored = await StoredAsync(item, document, cancellationToken);
+        if (!stored.IsEmpty) _withResults[item.Key] = item.Uid;
         var inMemory = Of(_volatile, item);
         return (key, input) => inMemory.Find(key, input) ?? stored.Find(key, input);
     }
@@ -56,6 +60,7 @@ internal sealed class CallRunner(ControllerContext context, string plugin, strin
         if (!evenIfDeleted && IsBeingDeleted(live) && !IsBeingDeleted(item)) return null;
         var stored = await StoredAsync(live, live.ToDocument(), cancellationToken);
         if (stored.Find(call.Key, call.Input) is not null) return live;
+        if (stored.IsEmpty) ReportLoss(live);
         var text = Of(_pending, item).Find(call.Key, call.Input) ?? await InvokeAsync(item, call, cancellationToken);
         _pending[item.Key] = Of(_pending, item).With(call.Key, call.Input, text);
 
@@ -86,6 +91,7 @@ internal sealed class CallRunner(ControllerContext context, string plugin, strin
     {
         _pending.TryRemove(key, out _);
         _volatile.TryRemove(key, out _);
+        _withResults.TryRemove(key, out _);
     }
 
     private static bool IsBeingDeleted(ResourceObject item) => Lineage.Read(item.Content.Span).IsBeingDeleted;
@@ -121,6 +127,16 @@ internal sealed class CallRunner(ControllerContext context, string plugin, strin
         return context.Client.PatchAsync(
             item.Key, null, PatchKind.Merge, PlanExecutor.Encode(new() { ["metadata"] = metadata }), new(controller),
             cancellationToken).OrNullIfNotFound();
+    }
+
+    private void ReportLoss(ResourceObject item)
+    {
+        var hadResults = _withResults.TryRemove(item.Key, out var uid) && uid == item.Uid;
+        var isUnreadable = item.ToDocument().TextOrNull("metadata", "annotations", annotation) is not null;
+        if (!hadResults && !isUnreadable) return;
+        var cause = isUnreadable ? "was edited or copied, or its key is lost" : "was removed";
+        context.ReportProblem(controller, item, "CallResultsLost", $"the annotation {annotation} {cause}, so the calls "
+            + "are repeated with their idempotency keys; check the external system for duplicates");
     }
 
     private void KeepInMemory(ResourceObject item, PlanStep.Call call, string text, string problem)

@@ -53,8 +53,8 @@ public sealed class DatabaseSampleTests
 
         var listed = JsonNode.Parse(await CommandAsync("plugin", "list", "-o", "json")).Items("plugins").Single();
         Assert.Equal("database", listed.Text("name"));
-        var readded = await CommandAsync("plugin", "add", "database.cs", "--wait=false");
-        Assert.Contains("runs without DATABASE_SERVICE", readded);
+        Assert.Contains("database is unchanged", await CommandAsync("plugin", "add", "database.cs", "--wait=false"));
+        Assert.Contains("DATABASE_SERVICE", await CommandAsync("plugin", "describe", "database"));
         Assert.Matches(@"will hang.*\n  database\S*/first -n ", await CommandAsync("plugin", "remove", "database"));
 
         async Task<string> CommandAsync(params string[] arguments)

@@ -1,4 +1,7 @@
 using ControlPlane.Harness;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Conformance.Extending;
 
@@ -43,6 +46,31 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
         await Eventually.BecomesAsync(() => RunAsync(null, "get", "clusterrole", "view", "-o", "yaml"),
             text => text.Contains("nightlybackups"));
         await RunAsync(null, "plugin", "remove", "nightly-backup");
+    }
+
+    [SlowFact]
+    public async Task The_scaler_sample_follows_a_queue_with_only_the_right_to_scale()
+    {
+        var length = 25;
+        var builder = WebApplication.CreateSlimBuilder();
+        builder.Logging.ClearProviders();
+        builder.WebHost.UseUrls("http://127.0.0.1:0");
+        await using var queue = builder.Build();
+        queue.MapGet("/", () => $"{Volatile.Read(ref length)}");
+        await queue.StartAsync();
+        await ApplyAsync("Deployment", "apps/v1", "{selector: {matchLabels: {a: b}}, template: {metadata: {labels: "
+            + "{a: b}}, spec: {nodeSelector: {a: b}, containers: [{name: c, image: i}]}}}", "workers");
+
+        File.Copy(Path.Combine(AppContext.BaseDirectory, "scaler.cs"), server.Scratch["scaler.cs"]);
+        var added = await RunAsync(null, "plugin", "add", "scaler.cs", "--env", $"QUEUE_URL={queue.Urls.Single()}/");
+        Assert.Matches(@"deployments\.apps +get, list, watch\n +deployments\.apps/scale +patch\n", added);
+        Assert.Contains("The role edit may write scalers.example.dev", added);
+        await ApplyAsync("Scaler", "example.dev/v1", "{deployment: workers, queue: mail}", "workers");
+        await PrintsAsync("0/3", "get", "deployment", "workers");
+        Volatile.Write(ref length, 0);
+        await PrintsAsync("0/0", "get", "deployment", "workers");
+        await PrintsAsync("scalers", "get", "clusterrole", "edit", "-o", "yaml");
+        await RunAsync(null, "plugin", "remove", "scaler");
     }
 
     private async Task FindsTheThrowingLineAsync()

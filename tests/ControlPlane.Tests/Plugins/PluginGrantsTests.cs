@@ -28,10 +28,10 @@ public sealed class PluginGrantsTests(ServerFixture server) : IClassFixture<Serv
         foreach (var (method, path, remedy) in new[]
         {
             ("GET", "/api/v1/secrets", "add .Watches<Secret>() to the Interest of plug-in shop"),
-            ("DELETE", $"{Core}/services/x", "add .Owns<Service>() to"),
+            ("DELETE", $"{Core}/services/x", "add .Deletes<Service>() to"),
             ("DELETE", "/apis/test.dev/v1/namespaces/default/shops/x", "where T is the record of shops.test.dev"),
             ("PATCH", $"{Definitions}/others.test.dev", "cannot patch"),
-            ("POST", $"{Core}/pods/x/exec", "an administrator can grant it"),
+            ("POST", $"{Core}/pods/x/exec", "add .Needs(\"create\", \"pods/exec\") to"),
             ("GET", $"{ServerRoutes.PluginReviews}?plugin=other", "the reviews of another plug-in"),
             ("POST", $"{ServerRoutes.PluginReviews}?plugin=other&id=1", "the reviews of another plug-in"),
         })
@@ -49,6 +49,25 @@ public sealed class PluginGrantsTests(ServerFixture server) : IClassFixture<Serv
         // Stored call results must stay readable.
         using var again = await AddAsync("shop");
         Assert.Equal(key, (await again.ResponseAsync("GET", Key)).Response.Text("data", "key"));
+    }
+
+    [Fact]
+    public async Task A_plugin_has_only_the_further_rights_that_it_declares_and_opens_its_kind_to_a_role()
+    {
+        const string Web = "/apis/apps/v1/namespaces/default/deployments/web";
+        const string Writers = "/apis/rbac.authorization.k8s.io/v1/clusterroles/plugin.scaler:edit";
+        using var plugin = await AddAsync("scaler", "writers: {scalers.test.dev: edit, secrets: edit}, "
+            + "needs: [{verb: patch, group: apps, resource: deployments/scale}], ");
+        Assert.Equal(404, (await ServerFixture.SendAsync(plugin, "PATCH", $"{Web}/scale", "{}", Merge)).Code);
+        Assert.Equal(403, (await ServerFixture.SendAsync(plugin, "PATCH", Web, "{}", Merge)).Code);
+        Assert.Equal(403, await plugin.CodeAsync("DELETE", Web));
+        var role = (await server.SendAsync("GET", Writers)).Response;
+        Assert.Equal("true", role.Text("metadata", "labels", "rbac.authorization.k8s.io/aggregate-to-edit"));
+        Assert.Equal(["scalers"], Assert.Single(role.Items("rules")).Texts("resources"));
+
+        using var successor = await AddAsync("scaler");
+        Assert.Equal(404, (await server.SendAsync("GET", Writers)).Code);
+        await PluginGrants.DeleteAsync(server.Host.Client, "scaler", default);
     }
 
     [Fact]
@@ -120,11 +139,11 @@ public sealed class PluginGrantsTests(ServerFixture server) : IClassFixture<Serv
     public void Only_harmless_variables_can_be_set(string name, bool isValid) =>
         Assert.Equal(isValid, PluginEnvironment.ProblemOf(name) is null);
 
-    private async Task<HttpClient> AddAsync(string name)
+    private async Task<HttpClient> AddAsync(string name, string more = "")
     {
         var own = $"[{{group: test.dev, version: v1, resource: {name}s}}]";
         var declaration = (JsonObject)JsonNode.Parse(RbacSetup.Json(
-            $"defines: [{name}s.test.dev], reconciles: {own}, validates: {own}, "
+            $"{more}defines: [{name}s.test.dev], reconciles: {own}, validates: {own}, "
             + "owns: [{group: '', resource: configmaps}], watches: [{group: '', resource: services}]"))!;
         var account = await PluginGrants.ApplyAsync(
             server.Host.Client, name, new(declaration), NamespaceRights.None, default);

@@ -86,6 +86,17 @@ public sealed class CallTests : IAsyncDisposable
         copy.Metadata().ObjectOrNew("annotations")[Annotation] = edited ?? stored;
         _rig.Api.Create(ConfigMap.Resource, copy);
         await UntilAsync("copy", "its own");
+        Assert.Contains("was edited or copied", (await _rig.EventAsync("CallResultsLost")).Message);
+    }
+
+    [Fact]
+    public async Task The_removal_of_the_results_is_reported()
+    {
+        await StartAsync();
+        var site = _rig.Create("site", """{"host":"a"}""");
+        await UntilAsync("site", "address of a");
+        _rig.Api.Patch(site.Key, Parse("""{"metadata":{"annotations":null}}"""));
+        Assert.Contains("was removed", (await _rig.EventAsync("CallResultsLost")).Message);
     }
 
     [Fact]
