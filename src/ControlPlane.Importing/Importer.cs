@@ -157,6 +157,7 @@ internal sealed class Importer(Func<string, string?> environment)
     {
         const string Unknown = "not a Marathon app, group or pod (id), a Chronos job (name, command), a Metronome job "
             + "(id, run), an Aurora job (task) or a Compose file (services)";
+        if (item.IsObject) RequireFilledIn(item["id"].Or(item["name"]));
         if (item.IsList) item.Items.ForEach(one => Convert(one, isOptional));
         else if (Has("run") && item["run"].IsObject) _jobs.Add(MetronomeImport.Convert(item));
         else if (Has("task") && item["task"].IsObject) Collect(new AuroraImport(item).Convert(), item.File);
@@ -171,6 +172,11 @@ internal sealed class Importer(Func<string, string?> environment)
         // The envelopes of the schedulers' REST APIs.
         else if (Has("app", "jobs")) Convert(item["app"].Or(item["jobs"]), isOptional);
         else if (isOptional) item.LeaveOut(Unknown);
+        else if (!item.IsObject && item.Mentions(" * "))
+        {
+            throw item.Error("is a crontab, which is not imported; write a CronJob for each line, or list them under "
+                + "schedules in an app's Appfile.yaml");
+        }
         else
         {
             throw item.Error(Has("apiVersion") ? "is already a manifest; use: controlplane apply"
@@ -178,6 +184,14 @@ internal sealed class Importer(Func<string, string?> environment)
         }
 
         bool Has(params string[] names) => item.IsObject && names.Any(name => item[name].Exists);
+    }
+
+    private static void RequireFilledIn(SourceField name)
+    {
+        if (!name.IsObject && !name.IsList && (name.Mentions("${") || name.Mentions("{{")))
+        {
+            throw name.Invalid("has a placeholder; fill in the template first");
+        }
     }
 
     private void Collect(IEnumerable<JsonObject> manifests, string file)

@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Builds.Recipes;
+using ControlPlane.Images;
 
 namespace ControlPlane.Builds.Planning;
 
@@ -302,7 +303,17 @@ internal sealed partial class DeployPlanner(
     {
         if (request.From is not null) return request.From;
         var from = settings.From;
-        return from is not null && IsArchive(from) ? Path.GetFullPath(from, request.Directory) : from;
+        if (from is null) return null;
+        if (IsArchive(from)) return Path.GetFullPath(from, request.Directory);
+        try
+        {
+            ImageReference.Parse(from);
+            return from;
+        }
+        catch (FormatException wrong)
+        {
+            throw new InputException($"{Appfile.FileName}: from: {wrong.Message}");
+        }
     }
 
     private bool WasBaseGiven()

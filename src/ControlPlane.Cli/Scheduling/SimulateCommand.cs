@@ -146,7 +146,7 @@ internal sealed class SimulateCommand(Terminal terminal)
             throw new InputException($"--load: {loadPercent} is not a percentage from 1 to {LoadMax}");
         }
 
-        var trace = Trace.Read(nodesPath, podsPath, parsed.GetValue(_team));
+        var trace = ReadTrace(nodesPath, podsPath, parsed.GetValue(_team));
         if (loadPercent is { } percent)
         {
             if (windowMax > 0) throw new InputException("--window cannot be combined with --load");
@@ -165,7 +165,7 @@ internal sealed class SimulateCommand(Terminal terminal)
     {
         var which = parsed.GetValue(_compare) ?? Both;
         var teamColumn = parsed.GetValue(_team);
-        var nodes = Trace.Read(nodesPath, podsPath, teamColumn).Nodes;
+        var nodes = ReadTrace(nodesPath, podsPath, teamColumn).Nodes;
         var hasGpus = nodes.Any(node => node.GpuCount > 0);
         var runs = Trace.ReadRuns(podsPath, teamColumn);
         // Ignore pods that request none of the measured resource, which would only obscure the others.
@@ -190,6 +190,21 @@ internal sealed class SimulateCommand(Terminal terminal)
         if (separate.Count > 0) panels.Add(new("One pool per team", separate));
         if (shared is not null) panels.Add(new("One shared pool", [shared]));
         File.WriteAllText(chartPath, PoolChart.Draw(panels, unit));
+    }
+
+    private Trace ReadTrace(string nodesPath, string podsPath, string? teamColumn)
+    {
+        var trace = Trace.Read(nodesPath, podsPath, teamColumn);
+        var models = trace.Nodes.Select(node => node.Model).ToHashSet();
+        var unmatched = trace.Pods.Where(pod => pod.Models.Length > 0 && !models.Overlaps(pod.Models.Split('|')))
+            .ToList();
+        if (unmatched is [var first, ..])
+        {
+            terminal.Error.WriteLine($"warning: {podsPath}: the gpu_spec of {unmatched.Count} of its pods, such as "
+                + $"\"{first.Models}\", matches no node; add it to the column model of {nodesPath}");
+        }
+
+        return trace;
     }
 
     private bool IsJson(ParseResult parsed) => parsed.GetValue(_output) == "json";

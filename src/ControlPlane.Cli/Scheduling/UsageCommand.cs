@@ -1,5 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Cli.Runtime;
 
@@ -17,7 +19,7 @@ internal static class UsageCommand
     {
         var names = new ObjectArgument<string[]>("QUEUE", "queues")
         {
-            Description = "Queues to show (default: all).",
+            Description = "Queues to show (default: that of --namespace, or else all).",
             Arity = ArgumentArity.ZeroOrMore,
         };
         var periodOption = new Option<string?>("--period")
@@ -45,7 +47,8 @@ internal static class UsageCommand
             var period = UsagePeriod.Parse(text, TimeProvider.System.GetUtcNow())
                 ?? throw new InputException($"--period: \"{text}\" is not a period; use {UsagePeriod.Syntax}");
             using var cluster = options.Connect(parsed, terminal);
-            var usages = await ReadAsync(cluster.Client, parsed.GetValue(names) ?? [], cancellationToken);
+            var queues = await QueuesAsync(cluster, parsed.GetValue(names) ?? [], cancellationToken);
+            var usages = await ReadAsync(cluster.Client, queues, cancellationToken);
             var isByUser = parsed.GetValue(byOption) == "user";
             var rows = isByUser
                 ? RowsByUser(period, usages)
@@ -56,6 +59,13 @@ internal static class UsageCommand
             return ExitCode.Success;
         });
         return command;
+    }
+
+    private static async Task<string[]> QueuesAsync(Cluster cluster, string[] names, CancellationToken stop)
+    {
+        if (names.Length > 0 || !cluster.HasExplicitNamespace) return names;
+        var space = await cluster.Client.GetAsync(new(Namespace.Resource, null, cluster.Namespace), stop);
+        return [space.ToDocument().TextOrNull("metadata", "labels", Queue.NamespaceLabel) ?? Queue.DefaultName];
     }
 
     private static async Task<List<QueueUsage>> ReadAsync(

@@ -195,8 +195,9 @@ internal sealed partial class ComposeMounts(ImportedContainer main, SourceField 
         var path = SourceFiles.Beside(volume.File, source);
         if (ContentOf(volume, path) is not { } content)
         {
-            volume.ReportLoss($"{source} is not mounted, so writes to {target} are deleted with the pod; put its "
-                + "content in the image, or use a named volume");
+            var effect = isReadOnly ? $"{target} lacks its files" : $"writes to {target} are deleted with the pod";
+            volume.ReportLoss(
+                $"{source} is not mounted, so {effect}; put its content in the image, or use a named volume");
             return;
         }
 

@@ -31,7 +31,7 @@ internal static partial class ChronosImport
 
         main.SetUser(job["runAsUser"]);
         main.ReadImageOptions(container, job["secrets"]);
-        if (main.HasImage && container["network"].OneOf("HOST", "BRIDGE", "USER") is null or "HOST")
+        if (main.HasImage && container["network"].OneOf("HOST", "BRIDGE", "USER") == "HOST")
         {
             pod.UseHostNetwork();
         }

@@ -263,6 +263,7 @@ public sealed partial class DeployPlannerTests : IDisposable
     [InlineData("index.html|index.php", "no start command was detected")]
     [InlineData("""requirements.txt|index.html|package.json={"scripts": {"build": "x"}}""", "no start command")]
     [InlineData("mix.exs|Procfile=web: mix phx.server", "no default image for this project (mix.exs)")]
+    [InlineData("Appfile.yaml=from: BUSYBOX|Procfile=web: a", "Appfile.yaml: from: ")]
     [InlineData("Appfile.yaml=build: {dockerfile: missing}", "build.dockerfile is \"missing\"")]
     public void A_directory_without_a_method_is_rejected(string files, string message) =>
         Assert.Contains(message, Assert.Throws<InputException>(() => Plan(files)).Message);

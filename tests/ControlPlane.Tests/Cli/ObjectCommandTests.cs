@@ -70,6 +70,10 @@ public sealed class ObjectCommandTests(ServerFixture server) : IClassFixture<Ser
     }
 
     [Fact]
+    public async Task The_usage_of_a_namespace_is_that_of_its_queue() =>
+        Assert.Contains("no usage found for queue \"default\"", (await RunAsync("usage -n team")).Error);
+
+    [Fact]
     public async Task The_value_of_a_switch_deletes_nothing()
     {
         Assert.Equal(ExitCode.UsageError, (await RunAsync("delete cm settings -n team --wait=server")).ExitCode);

@@ -37,6 +37,14 @@ public sealed class ImporterTests
     }
 
     [Theory]
+    [InlineData("""{"id": "${APP}", "cmd": "x"}""", "has a placeholder")]
+    [InlineData("""{"name": "{{job}}", "command": "x"}""", "has a placeholder")]
+    [InlineData("""{"id": "a", "container": {"docker": {"image": "r.example/${NAME}"}}}""", "has the invalid image")]
+    [InlineData("\"0 3 * * * backup\"", "is a crontab")]
+    public void A_template_or_a_crontab_is_rejected_with_the_next_step(string json, string message) =>
+        Assert.Contains(message, Assert.Single(Import(JsonNode.Parse(json)!).Errors));
+
+    [Theory]
     [MemberData(nameof(Files))]
     public void Every_value_affects_the_manifests_or_is_named_and_so_is_every_unknown_field(string file)
     {

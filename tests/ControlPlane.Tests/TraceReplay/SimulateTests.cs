@@ -102,6 +102,13 @@ public sealed class SimulateTests : IDisposable
     }
 
     [Fact]
+    public async Task Pods_whose_model_no_node_has_are_named()
+    {
+        await RunAsync([NodeHeadings, "a,8000,8192,1,"], [PodHeadings, "p,1000,1024,1,1000,T4,LS", "q,1,1,1,1000,,LS"]);
+        Assert.Contains("the gpu_spec of 1 of its pods, such as \"T4\", matches no node", _error.ToString());
+    }
+
+    [Fact]
     public async Task A_missing_column_is_named()
     {
         Assert.Equal(ExitCode.Failed, await RunAsync(["sn,cpu_milli", "a,1"], [PodHeadings]));
