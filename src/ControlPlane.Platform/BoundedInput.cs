@@ -13,6 +13,8 @@ internal static class BoundedInput
     private const int LineLengthMax = 64 << 10;
     private const int ChunkSizeBytes = 16 << 10;
 
+    private static readonly UTF8Encoding StrictUtf8 = new(true, throwOnInvalidBytes: true);
+
     /// <returns>Null if the stream has more than <paramref name="sizeMaxBytes"/>.</returns>
     public static byte[]? ReadOrNull(Stream input, int sizeMaxBytes)
     {
@@ -42,12 +44,24 @@ internal static class BoundedInput
         return ReadBytes(file, path, sizeMaxBytes);
     }
 
-    /// <summary>Reads UTF-8, or the encoding of a byte order mark.</summary>
-    /// <exception cref="IOException">The file is too large or unreadable.</exception>
-    public static string ReadText(string path)
+    /// <exception cref="IOException">The file is too large, unreadable or no text.</exception>
+    public static string ReadText(string path) => Decode(ReadBytes(path), path);
+
+    /// <summary>Decodes UTF-8, or the encoding of a byte order mark, and drops that mark.</summary>
+    /// <param name="name">The input's name in the error.</param>
+    /// <exception cref="NotTextException">The input has an invalid byte, or a NUL.</exception>
+    public static string Decode(byte[] bytes, string name)
     {
-        using var reader = new StreamReader(new MemoryStream(ReadBytes(path)));
-        return reader.ReadToEnd();
+        using var reader = new StreamReader(new MemoryStream(bytes), StrictUtf8);
+        try
+        {
+            var text = reader.ReadToEnd();
+            return text.Contains('\0') ? throw NotTextException.At('\0', text, name) : text;
+        }
+        catch (DecoderFallbackException)
+        {
+            throw NotTextException.At('\uFFFD', Encoding.UTF8.GetString(bytes), name);
+        }
     }
 
     /// <summary>Splits <see cref="ReadText"/> at each line ending. There is at least one line.</summary>

@@ -1,11 +1,8 @@
-using System.Text;
-using ControlPlane.Client.Yaml;
-
 namespace ControlPlane.TraceReplay;
 
 /// <summary>
-/// Reads CSV as exported by spreadsheets, R and pandas. Supports the common encodings, comma, semicolon, tab and pipe
-/// delimiters, title rows above the header, comments, empty rows and Markdown fences.
+/// Reads CSV as exported by spreadsheets, R and pandas. Supports comma, semicolon, tab and pipe delimiters,
+/// title rows above the header, comments, empty rows and Markdown fences.
 /// </summary>
 internal static class CsvFile
 {
@@ -46,7 +43,7 @@ internal static class CsvFile
         return lines.Count > 0 ? lines : throw new TraceException($"{path}: there are no rows below the header");
     }
 
-    /// <summary>Reads a text file in any common encoding, and converts its line endings to LF.</summary>
+    /// <summary>Reads a text file, and converts its line endings to LF.</summary>
     /// <exception cref="TraceException">The file is missing or compressed.</exception>
     public static string ReadText(string path)
     {
@@ -57,9 +54,7 @@ internal static class CsvFile
             throw new TraceException($"{path} is a workbook or a compressed file; export or unpack it as CSV");
         }
 
-        // Excel's plain "CSV" format uses the system code page.
-        if (!TextEncodings.TryDecode(bytes, out var text)) text = Encoding.Latin1.GetString(bytes);
-        return text.Replace("\r\n", "\n").Replace('\r', '\n').Replace("\uFEFF", "").TrimEnd('\u001A');
+        return BoundedInput.Decode(bytes, path).Replace("\r\n", "\n").Replace('\r', '\n').TrimEnd('\u001A');
     }
 
     /// <summary>Normalizes a column name for comparison.</summary>

@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace ControlPlane.ApiServer.Oidc;
 
 /// <summary>Reads a provider's JSON as UTF-8. Like Go, it ignores the charset, which some providers misspell.</summary>
@@ -8,5 +6,5 @@ internal static class ProviderText
     /// <exception cref="HttpRequestException">The request failed, or its status is not a success.</exception>
     public static async Task<string> GetAsync(HttpClient http, string url) => Decode(await http.GetByteArrayAsync(url));
 
-    public static string Decode(byte[] body) => Encoding.UTF8.GetString(body).TrimStart('\uFEFF');
+    public static string Decode(byte[] body) => new StreamReader(new MemoryStream(body)).ReadToEnd();
 }

@@ -8,7 +8,6 @@ using ControlPlane.Api.Schemas;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
-using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Apps.Operations;
 
@@ -174,8 +173,8 @@ internal static class AppAccessRules
     private static string ReadPage(string file)
     {
         if (!File.Exists(file)) throw new InputException($"--page: \"{file}\" is not a file; give an HTML page");
-        var isText = TextEncodings.TryDecode(LineFile.ReadBytes(file), out var page) && !page.Contains('\0');
-        return isText && page != "" ? page : throw new InputException($"--page: {file} must be HTML in UTF-8");
+        var page = BoundedInput.Decode(LineFile.ReadBytes(file), file);
+        return page != "" ? page : throw new InputException($"--page: {file} is empty; give an HTML page");
     }
 
     /// <summary>Has the server confirm that the built-in ingress would apply a rule. Changes nothing.</summary>

@@ -1,8 +1,6 @@
-using ControlPlane.Client.Yaml;
-
 namespace ControlPlane.Apps.Settings;
 
-/// <summary>Reads a line-based file, such as a Procfile, in any Unicode encoding and with any line endings.</summary>
+/// <summary>Reads a line-based file, such as a Procfile, with any line endings.</summary>
 internal static class LineFile
 {
     private const int SizeMaxBytes = 64 << 10;
@@ -16,18 +14,16 @@ internal static class LineFile
     }
 
     /// <summary>Returns the trimmed lines without blanks and comments. A missing file has none.</summary>
-    /// <exception cref="UserException">The file is too large, or a line is not text.</exception>
+    /// <exception cref="UserException">The file is too large.</exception>
+    /// <exception cref="IOException">The file is not text.</exception>
     public static IEnumerable<(string Place, string Text)> Read(string path)
     {
         if (!File.Exists(path)) yield break;
         var name = Path.GetFileName(path);
-        var isValid = TextEncodings.TryDecode(ReadBytes(path), out var content);
+        var content = BoundedInput.Decode(ReadBytes(path), name);
         foreach (var (index, line) in content.Split(["\r\n", "\r", "\n"], StringSplitOptions.TrimEntries).Index())
         {
-            if (line is "" or ['#', ..]) continue;
-            yield return line.Contains('\0') || (!isValid && line.Contains('\uFFFD'))
-                ? throw new UserException($"{name}:{index + 1}: invalid characters; save the file as UTF-8")
-                : ($"{name}:{index + 1}", line);
+            if (line is not ("" or ['#', ..])) yield return ($"{name}:{index + 1}", line);
         }
     }
 }

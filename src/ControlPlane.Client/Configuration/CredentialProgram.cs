@@ -35,7 +35,7 @@ internal sealed record CredentialProgram(string Command, IReadOnlyList<string> A
 
         process.WaitForExit();
         cancellationToken.ThrowIfCancellationRequested();
-        return (process.ExitCode, Encoding.UTF8.GetString(output).TrimStart('\uFEFF'));
+        return (process.ExitCode, BoundedInput.Decode(output, $"the output of {Command}"));
     }
 
     private static void Send(StreamWriter input, string text)

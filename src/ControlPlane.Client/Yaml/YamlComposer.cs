@@ -3,14 +3,14 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Schemas;
-using YamlDotNet.Core;
-using YamlDotNet.Core.Events;
+using SharpYaml;
+using SharpYaml.Events;
 
 namespace ControlPlane.Client.Yaml;
 
 /// <summary>
-/// Builds JSON documents from the parser events of one YAML file. Conflicting duplicate keys, unknown aliases, tab
-/// indentation and excessive alias expansion are rejected with their position.
+/// Builds JSON documents from one YAML file. The parser is a port of libyaml, as kubectl's is. Conflicting duplicate
+/// keys, unknown aliases and excessive alias expansion are rejected with their position.
 /// </summary>
 internal sealed class YamlComposer
 {
@@ -34,18 +34,16 @@ internal sealed class YamlComposer
     private long _aliasedLength;
     private int _valueCount;
 
-    /// <param name="isLibYaml">Whether to parse with <see cref="LibYamlParser"/>.</param>
     /// <param name="positions">
     /// If not null, receives the position of every field in the document selected by
     /// <see cref="PositionsDocumentIndex"/>.
     /// </param>
-    public YamlComposer(
-        string text, string file, bool isLibYaml, Dictionary<string, (long Line, long Column)>? positions = null)
+    public YamlComposer(string text, string file, Dictionary<string, (long Line, long Column)>? positions = null)
     {
         _text = text;
         _file = file;
         _positions = positions;
-        _parser = NewParser(text, isLibYaml);
+        _parser = Parser.CreateParser(new StringReader(text));
     }
 
     /// <summary>The 0-based index of the document whose positions are recorded, not counting empty documents.</summary>
@@ -70,16 +68,11 @@ internal sealed class YamlComposer
             _valueCount = 0;
             var first = Next();
             var root = Node(first, 0, documents.Count == PositionsDocumentIndex ? "" : null);
-            if (root is not null) documents.Add((root, first.Start.Line));
+            if (root is not null) documents.Add((root, LineOf(first.Start)));
         }
 
-        // libyaml rejects tabs as indentation itself.
-        if (_parser is not LibYamlParser) RejectTabs(long.MaxValue);
         return documents;
     }
-
-    private static IParser NewParser(string text, bool isLibYaml) =>
-        isLibYaml ? new LibYamlParser(text) : new Parser(new StringReader(text));
 
     private ParsingEvent Next()
     {
@@ -93,28 +86,20 @@ internal sealed class YamlComposer
         }
         catch (YamlException error)
         {
-            // The parser may report the start of the mapping for a tab many lines below.
-            var isTab = error.Message.Contains("tab", StringComparison.Ordinal);
-            RejectTabs(isTab ? long.MaxValue : error.Start.Line + 1, isTab);
-            RejectNoBreakSpace(error.Start.Line - 1, error.End.Line);
+            RejectTab(error);
+            RejectNoBreakSpace(LineOf(error.Start) - 1, LineOf(error.End));
+
+            // The message starts with the position: "(Lin: 0, Col: 3, Chr: 3) - (...): ".
+            var message = error.Message.Split("): ", 2)[^1];
+
             // Report a missing comma or bracket at the last value, which may be several lines above the next token.
-            var at = error.Message.Contains("expected ','", StringComparison.Ordinal) ? _last : error.Start;
-            throw new ManifestException(
-                _file, at.Line, at.Column, $"not valid YAML: {Lower(error.Message)}",
-                RemedyFor(error.Message), error);
-        }
-        catch (InvalidOperationException error)
-        {
-            // The parser throws this instead of a YamlException for some unterminated flow collections.
-            throw new ManifestException(
-                _file, _last.Line, _last.Column, "not valid YAML near here",
-                "close every [ and { that was opened, and quote text that contains : [ ] { }", error);
+            var at = message.Contains("expected ','", StringComparison.Ordinal) ? _last : error.Start;
+            throw Reject(at, $"not valid YAML: {Lower(message)}", RemedyFor(message), error);
         }
         catch (ArgumentException error)
         {
-            // The parsers pass tags and code points to constructors without checking them.
-            throw new ManifestException(
-                _file, _last.Line, _last.Column, "not valid YAML: a tag or an escape after this place is invalid",
+            // The parser passes tags and code points to constructors without checking them.
+            throw Reject(_last, "not valid YAML: a tag or an escape after this place is invalid",
                 @"quote text that starts with !, and check the \u escapes", error);
         }
 
@@ -131,14 +116,14 @@ internal sealed class YamlComposer
                 + " more than the server accepts", "split it up");
         }
 
-        if (IsUntyped && first is NodeEvent { Tag: { IsEmpty: false, IsNonSpecific: false, IsLocal: true } tag })
+        if (IsUntyped && first is NodeEvent { Tag: ['!', _, ..] tag })
         {
-            throw Reject(first.Start, $"the tag {tag.Value} is not supported", "write the final value without it");
+            throw Reject(first.Start, $"the tag {tag} is not supported", "write the final value without it");
         }
 
         if (path?.Length > PathLengthMax) path = null;
         if (first is SequenceStart or MappingStart) RequireDepth(first.Start, depth);
-        if (path is { Length: > 0 }) _positions?.TryAdd(path, (first.Start.Line, first.Start.Column));
+        if (path is { Length: > 0 }) _positions?.TryAdd(path, PlaceOf(first.Start));
         switch (first)
         {
             case AnchorAlias alias:
@@ -174,14 +159,14 @@ internal sealed class YamlComposer
             }
 
             var key = Key(next);
-            lines.TryAdd(key, next.Start.Line);
+            lines.TryAdd(key, LineOf(next.Start));
             var inner = path switch
             {
                 null => null,
                 "" => key,
                 _ => $"{path}.{key}",
             };
-            if (inner is not null) _positions?.TryAdd(inner, (next.Start.Line, next.Start.Column));
+            if (inner is not null) _positions?.TryAdd(inner, PlaceOf(next.Start));
             var value = Node(Next(), depth + 1, inner);
             // Templates often repeat a label with the same value.
             if (fields.TryAdd(key, value) || JsonNode.DeepEquals(fields[key], value)) continue;
@@ -190,7 +175,7 @@ internal sealed class YamlComposer
                 throw Reject(next.Start, $"key \"{key}\" is already set on line {lines[key]}", "keep one of the two");
             }
 
-            RepeatedKeys.Add((key, next.Start.Line));
+            RepeatedKeys.Add((key, LineOf(next.Start)));
             fields[key] = value;
         }
 
@@ -227,7 +212,7 @@ internal sealed class YamlComposer
     {
         if (next is Scalar { Style: ScalarStyle.Plain, Value: [NoBreakSpace, ..] })
         {
-            RejectNoBreakSpace(next.Start.Line, next.Start.Line);
+            RejectNoBreakSpace(LineOf(next.Start), LineOf(next.Start));
         }
 
         var key = next switch
@@ -250,7 +235,7 @@ internal sealed class YamlComposer
 
     private JsonNode? Scalar(Scalar scalar)
     {
-        var tag = scalar.Tag.IsEmpty || scalar.Tag.IsNonSpecific ? "" : scalar.Tag.Value;
+        var tag = scalar.Tag ?? "";
         if (tag is "tag:yaml.org,2002:str") return JsonValue.Create(scalar.Value);
         if (tag is "tag:yaml.org,2002:binary") return Binary(scalar);
         if (tag.Length == 0 && scalar.Style != ScalarStyle.Plain) return JsonValue.Create(scalar.Value);
@@ -288,18 +273,16 @@ internal sealed class YamlComposer
         }
         catch (FormatException error)
         {
-            throw new ManifestException(
-                _file, scalar.Start.Line, scalar.Start.Column, "!!binary is not base64", "encode the bytes with base64",
-                error);
+            throw Reject(scalar.Start, "!!binary is not base64", "encode the bytes with base64", error);
         }
     }
 
     private JsonNode? Expand(AnchorAlias alias, int depth)
     {
-        if (!_anchors.TryGetValue(alias.Value.Value, out var node))
+        if (!_anchors.TryGetValue(alias.Value, out var node))
         {
             throw Reject(
-                alias.Start, $"alias *{alias.Value.Value} has no anchor &{alias.Value.Value} above it",
+                alias.Start, $"alias *{alias.Value} has no anchor &{alias.Value} above it",
                 "define the anchor first, or put the text in quotes if it is not an alias");
         }
 
@@ -322,10 +305,10 @@ internal sealed class YamlComposer
         return node?.DeepClone();
     }
 
-    private JsonNode? RegisterAnchor(AnchorName anchor, JsonNode? node)
+    private JsonNode? RegisterAnchor(string? anchor, JsonNode? node)
     {
         // Register the anchor only once the node is complete, so that a recursive alias is reported as unknown.
-        if (!anchor.IsEmpty) _anchors[anchor.Value] = node;
+        if (!string.IsNullOrEmpty(anchor)) _anchors[anchor] = node;
         return node;
     }
 
@@ -361,27 +344,13 @@ internal sealed class YamlComposer
         }
     }
 
-    /// <summary>
-    /// Rejects tabs used as indentation, which YAML forbids but the parser handles inconsistently. Tabs in multi-line
-    /// scalars and flow collections are allowed.
-    /// </summary>
-    private void RejectTabs(long lastLine, bool alsoInComments = false)
+    // The parser stops at a tab, either as the next token or within the indentation of a scalar that began above.
+    private void RejectTab(YamlException error)
     {
-        if (!_text.Contains('\t')) return;
-        var free = LinesWhereTabsAreContent();
-        long number = 0;
-        foreach (var line in _text.AsSpan().EnumerateLines())
+        foreach (var at in (Mark[])[error.Start, error.End])
         {
-            if (++number > lastLine) return;
-            var indent = line.IndexOfAnyExcept(' ', '\t');
-            if (indent <= 0 || (line[indent] == '#' && !alsoInComments) || free.Contains(number)) continue;
-            var tab = line[..indent].IndexOf('\t');
-            if (tab >= 0)
-            {
-                throw new ManifestException(
-                    _file, number, tab + 1, "a tab is used as indentation",
-                    "use spaces: YAML does not allow tabs there");
-            }
+            if (at.Index >= _text.Length || _text[at.Index] != '\t') continue;
+            throw Reject(at, "a tab is used as indentation", "use spaces: YAML does not allow tabs there");
         }
     }
 
@@ -399,53 +368,17 @@ internal sealed class YamlComposer
         }
     }
 
-    private HashSet<long> LinesWhereTabsAreContent()
-    {
-        var free = new HashSet<long>();
-        var opened = new Stack<long>();
-        var parser = NewParser(_text, _parser is LibYamlParser);
-        try
-        {
-            while (parser.MoveNext())
-            {
-                var current = parser.Current!;
-                if (current is Scalar { Style: not ScalarStyle.Plain })
-                {
-                    AddLines(free, current.Start.Line + 1, current.End.Line);
-                }
-                else if (current is MappingStart { Style: MappingStyle.Flow }
-                    or SequenceStart { Style: SequenceStyle.Flow })
-                {
-                    opened.Push(current.Start.Line);
-                }
-                else if (current is MappingStart or SequenceStart) opened.Push(-1);
-                else if (current is MappingEnd or SequenceEnd && opened.Pop() is > 0 and var start)
-                {
-                    AddLines(free, start + 1, current.Start.Line);
-                }
-            }
-        }
-        catch (Exception error) when (error is YamlException or InvalidOperationException or ArgumentException)
-        {
-            // A partial result is enough, because the caller stops at the parse error.
-            return free;
-        }
-
-        return free;
-    }
-
-    private static void AddLines(HashSet<long> lines, long first, long last)
-    {
-        for (var line = first; line <= last; line++) lines.Add(line);
-    }
-
     private ManifestException Mistagged(Scalar scalar) =>
         Reject(scalar.Start, $"\"{scalar.Value}\" does not fit its tag"
-            + $" {scalar.Tag.Value.Replace("tag:yaml.org,2002:", "!!", StringComparison.Ordinal)}",
+            + $" {scalar.Tag!.Replace("tag:yaml.org,2002:", "!!", StringComparison.Ordinal)}",
             "correct the value or remove the tag");
 
-    private ManifestException Reject(Mark at, string problem, string remedy) =>
-        new(_file, at.Line, at.Column, problem, remedy);
+    private ManifestException Reject(Mark at, string problem, string remedy, Exception? inner = null) =>
+        new(_file, LineOf(at), at.Column + 1, problem, remedy, inner);
+
+    private static long LineOf(Mark mark) => mark.Line + 1;
+
+    private static (long, long) PlaceOf(Mark mark) => (LineOf(mark), mark.Column + 1);
 
     private static string Lower(string message) =>
         message.Length == 0
@@ -454,17 +387,18 @@ internal sealed class YamlComposer
 
     private static string RemedyFor(string message) => message switch
     {
-        _ when message.Contains("invalid mapping", StringComparison.Ordinal)
-            || message.Contains("mapping values", StringComparison.OrdinalIgnoreCase) =>
+        _ when message.Contains("Mapping values", StringComparison.Ordinal) =>
             "check the indentation of this line and the one above, and quote text that contains \": \"",
         _ when message.Contains("quoted scalar", StringComparison.Ordinal) =>
             "close the quotation mark that was opened here",
-        _ when message.Contains("flow", StringComparison.Ordinal) =>
-            "close every [ and { that was opened, and quote text that contains : [ ] { }",
+        _ when message.Contains("flow", StringComparison.Ordinal)
+            || message.Contains("node content", StringComparison.Ordinal) =>
+            "close every [ and { that was opened, and quote text that contains : ? [ ] { }",
+        _ when message.Contains("anchor or alias", StringComparison.Ordinal) =>
+            "name an anchor with only letters, digits, - and _, or quote text that starts with * or &",
         _ when message.Contains("start any token", StringComparison.Ordinal) =>
             "put the text in quotes: it begins with a character that means something else in YAML",
-        _ when message.Contains("expected", StringComparison.Ordinal)
-            || message.Contains("did not find", StringComparison.Ordinal) =>
+        _ when message.Contains("expected", StringComparison.Ordinal) =>
             "check the indentation here: fields of one object start in the same column",
         _ => "check this line and the one above",
     };

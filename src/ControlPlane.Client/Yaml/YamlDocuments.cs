@@ -11,9 +11,7 @@ namespace ControlPlane.Client.Yaml;
 public static class YamlDocuments
 {
     /// <summary>Parses all non-empty documents in a file, in order.</summary>
-    /// <param name="utf8">
-    /// The file's content. UTF-16, UTF-32, byte order marks and invalid bytes in comments are also accepted.
-    /// </param>
+    /// <param name="utf8">The file's content. After a byte order mark, it may also be UTF-16 or UTF-32.</param>
     /// <param name="file">The file name for error messages.</param>
     /// <exception cref="ManifestException">The file cannot be parsed.</exception>
     public static IReadOnlyList<ManifestDocument> Read(ReadOnlySpan<byte> utf8, string file) => Read(utf8, file, false);
@@ -38,24 +36,20 @@ public static class YamlDocuments
     private static List<ManifestDocument> Read(
         ReadOnlySpan<byte> utf8, string file, bool isUntyped, ISet<(string, long)>? repeatedKeys = null)
     {
-        if (TextEncodings.TryDecode(utf8, out var text)) return Read(text, file, isUntyped, repeatedKeys);
         try
         {
-            var documents = Read(text, file, isUntyped, repeatedKeys);
-            if (!documents.Any(document => HasReplacement(document.Root))) return documents;
+            return Read(BoundedInput.Decode(utf8.ToArray(), file), file, isUntyped, repeatedKeys);
         }
-        catch (ManifestException broken) when (text.Split('\n').Any(HasReplacementOutsideComment))
+        catch (NotTextException invalid)
         {
-            throw NotUtf8(text, file, broken);
+            throw new ManifestException(file, invalid.Line, 0, NotTextException.Problem, NotTextException.Remedy);
         }
-
-        throw NotUtf8(text, file, null);
     }
 
     private static List<ManifestDocument> Read(
         string text, string file, bool isUntyped, ISet<(string, long)>? repeatedKeys = null)
     {
-        // Each of several concatenated files may have a byte order mark.
+        // In YAML, each document may start with a byte order mark, as it does in concatenated files.
         text = text.TrimStart('\uFEFF').Replace("\n\uFEFF", "\n", StringComparison.Ordinal);
         JsonException? notJson = null;
         var start = text.AsSpan().TrimStart();
@@ -95,53 +89,19 @@ public static class YamlDocuments
     /// <param name="sortKeys">Whether to sort keys as kubectl does, instead of keeping the document's order.</param>
     public static string Write(JsonNode? document, bool sortKeys = false) => YamlWriter.Write(document, sortKeys);
 
-    // Accepts YAML 1.2 and kubectl's dialect. If both fail, report the error of the parser that got further.
     private static List<ManifestDocument> ReadYaml(
         string text, string file, bool isUntyped, ISet<(string, long)>? repeatedKeys)
     {
-        try
-        {
-            return Compose(isLibYaml: false);
-        }
-        catch (ManifestException first)
-        {
-            try
-            {
-                return Compose(isLibYaml: true);
-            }
-            catch (ManifestException second) when (second.Line <= first.Line)
-            {
-                throw first;
-            }
-        }
-
-        List<ManifestDocument> Compose(bool isLibYaml) =>
-            new YamlComposer(text, file, isLibYaml) { IsUntyped = isUntyped, RepeatedKeys = repeatedKeys }
-                .Compose().Select((found, i) => new ManifestDocument(found.Root, file, found.Line)
-                {
-                    Positions = PositionsIn(text, file, isLibYaml, i),
-                }).ToList();
-    }
-
-    private static bool HasReplacement(JsonNode? node) => node switch
-    {
-        JsonObject fields => fields.Any(field => field.Key.Contains('\uFFFD') || HasReplacement(field.Value)),
-        JsonArray items => items.Any(HasReplacement),
-        _ => node?.ToString().Contains('\uFFFD') == true,
-    };
-
-    private static bool HasReplacementOutsideComment(string line) => line.Split('#')[0].Contains('\uFFFD');
-
-    private static ManifestException NotUtf8(string text, string file, Exception? inner)
-    {
-        var lines = text.Split('\n');
-        var index = Array.FindIndex(lines, HasReplacementOutsideComment);
-        if (index < 0) index = Array.FindIndex(lines, line => line.Contains('\uFFFD'));
-        return new(file, index + 1, 0, "not UTF-8 text", "save the file as UTF-8", inner);
+        var composer = new YamlComposer(text, file) { IsUntyped = isUntyped, RepeatedKeys = repeatedKeys };
+        return
+        [
+            .. composer.Compose().Select((found, i) =>
+                new ManifestDocument(found.Root, file, found.Line) { Positions = PositionsIn(text, file, i) }),
+        ];
     }
 
     // Positions are needed only for errors, so compute them lazily by parsing the file again.
-    private static Func<string, (long, long)?> PositionsIn(string text, string file, bool isLibYaml, int document)
+    private static Func<string, (long, long)?> PositionsIn(string text, string file, int document)
     {
         Dictionary<string, (long, long)>? positions = null;
         return path =>
@@ -149,7 +109,7 @@ public static class YamlDocuments
             if (positions is null)
             {
                 positions = new(StringComparer.Ordinal);
-                new YamlComposer(text, file, isLibYaml, positions) { PositionsDocumentIndex = document }.Compose();
+                new YamlComposer(text, file, positions) { PositionsDocumentIndex = document }.Compose();
             }
 
             return positions.TryGetValue(path, out var place) ? place : null;

@@ -4,7 +4,7 @@ using Grpc.Core;
 namespace ControlPlane.Etcd.Client;
 
 /// <summary>The classification of a failed etcd call.</summary>
-internal abstract record CallFailure(string Reason)
+internal closed record CallFailure(string Reason)
 {
     /// <summary>
     /// The request was not executed, because etcd was unreachable or had no leader. It can be retried on another

@@ -186,7 +186,6 @@ internal sealed class TransactionMessage
         {
             RequestTxn = new TransactionMessage(_layout, nested.Transaction).Request,
         },
-        _ => throw new InvariantViolationException($"no such operation: {operation.GetType().Name}"),
     };
 
     private OperationResult ToResult(Operation operation, ResponseOp response)

@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using ControlPlane.Client.Yaml;
+using ControlPlane.Client.Configuration;
 using ControlPlane.Importing.Sources;
 
 namespace ControlPlane.Importing.Compose;
@@ -42,30 +42,35 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup, ISe
         bool isRaw = false)
     {
         if (SourceFiles.ReadReferenced(path) is not { } content) return null;
-        if (!TextEncodings.TryDecode(content, out var text)) throw field.Error($"save {path} as UTF-8");
-        text = text.TrimStart('\uFEFF').Replace("\r\n", "\n");
+        var text = BoundedInput.Decode(content, path);
         var values = new OrderedDictionary<string, string>();
         var known = new ComposeVariables(name => lookup(name) ?? overrides?.GetValueOrDefault(name)
             ?? values.GetValueOrDefault(name) ?? earlier?.GetValueOrDefault(name), unset);
-        foreach (Match line in (isRaw ? RawLine() : EnvSyntax.Line()).Matches(text))
+        foreach (var entry in isRaw ? RawEntries(text, Invalid) : EnvEntries.Read(text, dollar: "$$", Invalid))
         {
-            if (line.Groups["invalid"].Success)
+            var value = entry switch
             {
-                throw field.Error($"line {text.AsSpan(0, line.Index).Count('\n') + 1} of {path} must be NAME=VALUE");
-            }
-
-            if (line.Groups["name"].Value is not [_, ..] name) continue;
-            var value = !line.Groups["value"].Success ? lookup(name) : line.Groups["value"].Value switch
-            {
-                var raw when isRaw => raw,
-                ['\'', .. var quoted, _] => quoted.Replace(@"\'", "'"),
-                ['"', .. var quoted, _] => known.Substitute(field, EnvSyntax.Unescape(quoted, dollar: "$$")),
-                var plain => known.Substitute(field, plain.Split(" #")[0].Trim()),
+                { Value: null } => lookup(entry.Name),
+                { IsLiteral: true } => entry.Value,
+                _ => known.Substitute(field, entry.Value),
             };
-            if (value is not null) values[name] = value;
+            if (value is not null) values[entry.Name] = value;
         }
 
         return values;
+
+        Exception Invalid(int line) => field.Error($"line {line} of {path} must be NAME=VALUE");
+    }
+
+    private static IEnumerable<EnvEntry> RawEntries(string text, Func<int, Exception> invalid)
+    {
+        foreach (var (index, line) in text.Replace("\r\n", "\n").Split('\n').Index())
+        {
+            if (line.TrimStart(' ', '\t') is not [not '#', ..] entry) continue;
+            var parts = entry.Split('=', 2);
+            if (parts[0] == "" || parts[0].Any(char.IsWhiteSpace)) throw invalid(index + 1);
+            yield return new(index + 1, parts[0], parts.ElementAtOrDefault(1), IsLiteral: true);
+        }
     }
 
     private string Substitute(SourceField field, string text, int depth) => Reference().Replace(text, match =>
@@ -100,7 +105,4 @@ internal sealed partial class ComposeVariables(Func<string, string?> lookup, ISe
         | \$\{(?<name>\w+) ((?<rule>:?[-+?]) (?<rest>(?>([^{}]+ | (?<open>\{) | (?<-open>\}))*)))? \} | \$\{
         """, RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex Reference();
-
-    [GeneratedRegex(@"^[ \t]*(#.*|(?<name>[^=\s]+)(=(?<value>.*))?)?$|^(?<invalid>.+)", RegexOptions.Multiline)]
-    private static partial Regex RawLine();
 }

@@ -33,9 +33,12 @@ public sealed class AppDirectoryTests : IDisposable
     [InlineData("web: a\nWEB: b", "Procfile:2: the process \"web\" is defined twice")]
     [InlineData("\nweb python app.py", "Procfile:2: \"web python app.py\" is not NAME: COMMAND")]
     [InlineData("web:", "Procfile:1:")]
-    [InlineData("web: a\0b", "Procfile:1: invalid characters")]
     public void An_invalid_Procfile_line_is_named(string text, string message) => Assert.StartsWith(
         message, Assert.Throws<UserException>(() => Procfile.Read(Write("Procfile", text))).Message);
+
+    [Fact]
+    public void A_Procfile_that_is_no_text_is_named() => Assert.StartsWith("Procfile:1: not UTF-8 text",
+        Assert.Throws<NotTextException>(() => Procfile.Read(Write("Procfile", "web: a\0b"))).Message);
 
     [Theory]
     [InlineData("*.log", "a.log .log a.log/b", "d/a.log a.logs")]

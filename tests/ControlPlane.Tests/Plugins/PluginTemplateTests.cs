@@ -43,7 +43,7 @@ public sealed class PluginTemplateTests
         Assert.Equal(
             [
                 "ControlPlane.Api.dll", "ControlPlane.Client.dll", "ControlPlane.Controllers.Runtime.dll",
-                "ControlPlane.Platform.dll", "ControlPlane.Plugin.dll", "SharpYaml.dll", "YamlDotNet.dll",
+                "ControlPlane.Platform.dll", "ControlPlane.Plugin.dll", "SharpYaml.dll",
             ],
             Directory.GetFiles(Path.Combine(directory, "lib", "net11.0"), "*.dll").Select(Path.GetFileName).Order());
         var specification = Path.Combine(directory, "controlplane.plugin.nuspec");

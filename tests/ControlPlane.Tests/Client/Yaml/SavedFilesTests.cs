@@ -25,8 +25,8 @@ public sealed class SavedFilesTests
     [InlineData("a: b\na: b\n", """{"a":"b"}""")]
     [InlineData("{\"a\": 1, \"a\": 1}", """{"a":1}""")]
     [InlineData("# one file\n---\n\uFEFFa: b\n", """{"a":"b"}""")]
-    // Valid YAML that kubectl's parser rejects.
-    [InlineData("k: [http://a/b?c]\n", """{"k":["http://a/b?c"]}""")]
+    [InlineData("k: ! 1\n", """{"k":"1"}""")]
+    [InlineData("k: [echo, Result:, done]\n", """{"k":["echo","Result:","done"]}""")]
     public void Yaml_is_read_as_kubectl_reads_it(string yaml, string json) =>
         Assert.Equal(json, Assert.Single(YamlDocuments.Read(yaml, "f")).Root.ToJsonString());
 
@@ -36,23 +36,32 @@ public sealed class SavedFilesTests
     [InlineData("utf-16BE")]
     [InlineData("utf-32")]
     [InlineData("utf-32BE")]
-    public void Every_unicode_encoding_is_read_with_and_without_its_mark(string name)
+    public void Every_unicode_encoding_is_read_with_its_mark(string name)
     {
-        var encoding = Encoding.GetEncoding(name);
-        foreach (var mark in (string[])["", "\uFEFF"])
-        {
-            var document = YamlDocuments.Read(encoding.GetBytes($"{mark}k: caf\u00e9 \uFFFD\r\n"), "f")[0];
-            Assert.Equal("caf\u00e9 \uFFFD", document.Root["k"]!.ToString());
-        }
+        var document = YamlDocuments.Read(Encoding.GetEncoding(name).GetBytes("\uFEFFk: caf\u00e9 \uFFFD\r\n"), "f")[0];
+        Assert.Equal("caf\u00e9 \uFFFD", document.Root["k"]!.ToString());
     }
 
-    [Fact]
-    public void Latin_1_is_accepted_in_comments_only()
+    [Theory]
+    [InlineData("latin1", 2)]
+    [InlineData("utf-16", 1)]
+    [InlineData("utf-32BE", 1)]
+    public void Another_encoding_is_never_guessed(string name, int line)
     {
-        Assert.Single(YamlDocuments.Read(Encoding.Latin1.GetBytes("# caf\u00e9\nk: v\n"), "f"));
-        var error = Assert.Throws<ManifestException>(
-            () => YamlDocuments.Read(Encoding.Latin1.GetBytes("# caf\u00e9\nk: caf\u00e9\n"), "f"));
-        Assert.StartsWith("f:2: not UTF-8 text", error.Message);
+        var bytes = Encoding.GetEncoding(name).GetBytes(name == "latin1" ? "a: b\nk: caf\u00e9\n" : "a: b\n");
+        var error = Assert.Throws<ManifestException>(() => YamlDocuments.Read(bytes, "f"));
+        Assert.Equal($"f:{line}: not UTF-8 text; save the file as UTF-8", error.Message);
+    }
+
+    [Theory]
+    [InlineData("k: [http://a/b?c]", "quote text that contains : ?")]
+    [InlineData("k: [::1]", "quote text that contains : ?")]
+    [InlineData("k: &a.b c", "name an anchor with only letters")]
+    public void What_kubectl_rejects_gets_its_line_and_a_remedy(string line, string remedy)
+    {
+        var error = Assert.Throws<ManifestException>(() => YamlDocuments.Read($"a: b\n{line}\n", "f"));
+        Assert.Equal(2, error.Line);
+        Assert.Contains(remedy, error.Message);
     }
 
     [Theory]
@@ -65,11 +74,10 @@ public sealed class SavedFilesTests
     [InlineData("""{"a": "\ud83d"}""", @"f:1:7: a \u escape in this string is an unpaired surrogate")]
     [InlineData("""{"\ude00": 1}""", @"f:1:2: a \u escape in this string is an unpaired surrogate")]
     [InlineData("""{"a": 1e999}""", "f:1:7: the number is too large")]
-    [InlineData("a: 1\nb: !!int[1]\n", "f:2:1: not valid YAML: a tag or an escape")]
     public void An_error_names_its_cause(string text, string expected) =>
         Assert.StartsWith(expected, Assert.Throws<ManifestException>(() => YamlDocuments.Read(text, "f")).Message);
 
     [Fact]
-    public void Fields_are_located_in_kubectls_dialect_too() =>
+    public void A_field_is_located_after_a_comment_without_a_space() =>
         Assert.Equal((3, 3), YamlDocuments.Read("k: \"a\"#c\nspec:\n  x: 1\n", "f")[0].Locate("spec.x"));
 }
