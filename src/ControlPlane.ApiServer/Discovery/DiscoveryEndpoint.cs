@@ -54,7 +54,7 @@ internal sealed class DiscoveryEndpoint(ServedKinds kinds, Func<ImmutableArray<R
 
         response.ContentType = page.ContentType;
         if (page.Bytes.Length >= GzipThresholdBytes
-            && request.Headers.AcceptEncoding.ToString().Contains("gzip", StringComparison.OrdinalIgnoreCase))
+            && request.AcceptsGzip())
         {
             response.Headers.ContentEncoding = "gzip";
             if (HttpMethods.IsHead(request.Method)) return;

@@ -194,7 +194,7 @@ internal sealed class ResponseWriter(IYamlCodec? yaml, TimeProvider time)
     // If the client accepts gzip, sets the response headers for it and returns true.
     private static bool TryEnableGzip(HttpContext http)
     {
-        if (!http.Request.Headers.AcceptEncoding.ToString().Contains("gzip", StringComparison.OrdinalIgnoreCase))
+        if (!http.Request.AcceptsGzip())
         {
             return false;
         }
