@@ -103,22 +103,27 @@ public static class DashboardEndpoints
 
     private static void MapLogin(IEndpointRouteBuilder routes, IDashboardLogin login)
     {
-        routes.MapPost("/login", async context =>
+        MapPost("/login", async context =>
         {
-            SecurityHeaders.Add(context);
             using var reader = new StreamReader(context.Request.Body, Encoding.UTF8);
             var buffer = new char[TicketLengthMax];
             var count = await reader.ReadBlockAsync(buffer, context.RequestAborted);
-            if (login.Redeem(new string(buffer, 0, count)) is { } session) await context.Response.WriteAsync(session);
+            var session = await login.RedeemAsync(new string(buffer, 0, count));
+            if (session is not null) await context.Response.WriteAsync(session);
             else context.Response.StatusCode = StatusCodes.Status401Unauthorized;
         });
-        routes.MapPost("/logout", async context =>
+        MapPost("/logout", async context =>
+        {
+            await login.LogOutAsync(DashboardSession.TokenOf(context));
+            context.Response.StatusCode = StatusCodes.Status204NoContent;
+        });
+
+        void MapPost(string path, RequestDelegate serve) => routes.MapPost(path, async context =>
         {
             SecurityHeaders.Add(context);
             try
             {
-                await login.LogOutAsync(DashboardSession.TokenOf(context));
-                context.Response.StatusCode = StatusCodes.Status204NoContent;
+                await serve(context);
             }
             catch (ApiException failure)
             {

@@ -17,7 +17,7 @@ namespace ControlPlane.ApiServer.Pki;
 public sealed class KeyRecords(IReplicatedStore store, string table)
 {
     public const string Servers = "servers", Deliveries = "deliveries", Agents = "agents", Revoked = "revoked";
-    public const string Joins = "joins", Logouts = "logouts";
+    public const string Joins = "joins", Logins = "logins", Logouts = "logouts";
 
     private readonly byte[] _prefix = Encoding.UTF8.GetBytes($"/registry/controlplane.dev/key_records/{table}/");
 
@@ -87,7 +87,8 @@ public sealed class KeyRecords(IReplicatedStore store, string table)
             ProposalOutcome.Committed { Result: RejectedResult rejected } => rejected.Reason,
             ProposalOutcome.Committed => null,
             ProposalOutcome.Rejected rejected => rejected.Reason,
-            _ => "no quorum confirmed the write; repeat the command",
+            ProposalOutcome.NotLeader or ProposalOutcome.Fenced => "no leader accepted the write; repeat the command",
+            ProposalOutcome.Unknown => "no quorum confirmed the write; repeat the command",
         };
         if (problem is not null) throw new StoreUnavailableException(problem);
     }

@@ -24,22 +24,34 @@ internal static class AppActions
         if (item.Resource == ConfigMap.Resource && labels.TextOrNull(AppLabels.Release) is not null)
         {
             yield return new("app-set", "Set a variable", $"controlplane app config set {flags} NAME=VALUE",
-                Needing("update", Secret.Resource, (apps, stop) => apps.SetVariableAsync(app, name, value, stop)));
+                Needing("update", Secret.Resource, (apps, stop) => apps.SetVariableAsync(app, name, value, stop)))
+            {
+                Effect = "Makes a release, which replaces the app's pods.",
+            };
         }
         else if (item.Resource == Deployment.Resource && labels.TextOrNull(AppLabels.Process) is { } process)
         {
             yield return new("app-restart", "Restart", $"controlplane app restart {flags} {process}",
-                Needing("update", Deployment.Resource, (apps, stop) => apps.RestartAsync(app, process, stop)));
+                Needing("update", Deployment.Resource, (apps, stop) => apps.RestartAsync(app, process, stop)))
+            {
+                Effect = $"Replaces the pods of {process}.",
+            };
         }
         else if (item.Resource == CronJob.Resource && labels.TextOrNull(AppLabels.Schedule) is { } schedule)
         {
             yield return new("app-run", "Run now", $"controlplane app run --detach {flags} {schedule}",
-                Needing("create", Job.Resource, (apps, stop) => apps.RunScheduleAsync(app, schedule, stop)));
+                Needing("create", Job.Resource, (apps, stop) => apps.RunScheduleAsync(app, schedule, stop)))
+            {
+                Effect = $"Starts one run of {schedule}, besides its schedule.",
+            };
         }
         else if (item.Resource == StatefulSet.Resource && labels.TextOrNull(AppLabels.Database) is { } engine)
         {
             yield return new("app-backup", "Back up", $"controlplane app db backup {flags} {engine}",
-                Needing("create", VolumeBackup.Resource, (apps, stop) => apps.BackUpAsync(app, engine, stop)));
+                Needing("create", VolumeBackup.Resource, (apps, stop) => apps.BackUpAsync(app, engine, stop)))
+            {
+                Effect = $"Stores a backup of {engine}.",
+            };
         }
 
         AppChange Needing(string verb, ResourceDescriptor kind, Func<IAppAccess, CancellationToken, Task> run) =>

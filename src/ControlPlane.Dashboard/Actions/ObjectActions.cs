@@ -12,6 +12,7 @@ using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Patches;
+using ControlPlane.Client.Yaml;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Health.Objects;
 
@@ -60,7 +61,10 @@ internal static class ObjectActions
         $"kubectl{(key.Namespace is { } place ? $" -n {place}" : "")} edit {key.Resource.QualifiedName} {key.Name}";
 
     private static ObjectAction Delete(Target target) =>
-        new("delete", "Delete", target.Command("delete"), new DeleteChange(target.Item.Key, target.Item.Uid));
+        new("delete", "Delete", target.Command("delete"), new DeleteChange(target.Item.Key, target.Item.Uid))
+        {
+            Effect = DeletionEffect.Of(target.Item, target.Cluster),
+        };
 
     private static IEnumerable<ObjectAction> RollBack(Target target)
     {
@@ -71,7 +75,8 @@ internal static class ObjectActions
         var command = $"controlplane app rollback -n {app.Namespace} -a {name} v{number}";
         var permission = new ViewerPermission("update", Deployment.Resource, app.Namespace);
         var change = new AppChange(permission, (apps, stop) => apps.RollBackAsync(app, number, stop));
-        return [new("rollback", $"Roll back to v{number}", command, change)];
+        var effect = $"Makes a release with the image and the processes of v{number}. Data is not rolled back.";
+        return [new("rollback", $"Roll back to v{number}", command, change) { Effect = effect }];
     }
 
     private static ObjectAction Restart(Target target) => new("restart", "Restart", target.Command("rollout restart"),
@@ -84,7 +89,14 @@ internal static class ObjectActions
                     ["kubectl.kubernetes.io/restartedAt"] = Timestamps.Format(target.Now),
                 },
             },
-        }));
+        }))
+    {
+        Effect = "Replaces every pod, by the workload's update strategy.",
+        Obstacle = PauseOf(target),
+    };
+
+    private static string? PauseOf(Target target) =>
+        target.Document.Flag("spec", "paused") == true ? "the rollout is paused; resume it first" : null;
 
     private static ObjectAction Scale(Target target)
     {
@@ -92,6 +104,7 @@ internal static class ObjectActions
         var wanted = target.Number ?? replicas;
         return new("scale", "Scale", $"{target.Command("scale")} --replicas={wanted}", target.Spec("replicas", wanted))
         {
+            Effect = $"Sets the number of replicas, which is {replicas} now.",
             Number = replicas,
         };
     }
@@ -108,11 +121,15 @@ internal static class ObjectActions
             .MaxBy(RevisionOf);
         if (last?.Object("spec", "template")?.DeepClone() is not JsonObject template) return null;
         template.Object("metadata", "labels")?.Remove("pod-template-hash");
-        var command = target.Command("rollout undo") + (hasMarks ? $" --to-revision={RevisionOf(last)}" : "");
+        var command = $"{target.Command("rollout undo")} --to-revision={RevisionOf(last)}";
+        var changes = LineDiff.Between(
+            YamlDocuments.Write(target.Document.Object("spec", "template")), YamlDocuments.Write(template));
         return new("undo", $"Roll back to revision {RevisionOf(last)}", command,
             new PatchChange(target.Item.Key, PatchKind.Json, new JsonArray(
                 new JsonObject { ["op"] = "replace", ["path"] = "/spec/template", ["value"] = template })))
         {
+            Effect = $"Replaces every pod, with this change of their template:\n{changes}",
+            Obstacle = PauseOf(target),
             IsRemedy = true,
         };
     }
@@ -123,8 +140,13 @@ internal static class ObjectActions
     private static ObjectAction PauseRollout(Target target)
     {
         var isPaused = target.Document.Flag("spec", "paused") == true;
-        return new("pause", isPaused ? "Resume" : "Pause",
-            target.Command(isPaused ? "rollout resume" : "rollout pause"), target.Spec("paused", !isPaused));
+        var verb = isPaused ? "resume" : "pause";
+        return new(verb, isPaused ? "Resume" : "Pause", target.Command($"rollout {verb}"),
+            target.Spec("paused", !isPaused))
+        {
+            Effect = isPaused ? "Rolls out the changes that were made during the pause."
+                : "Changes of the template replace no pods until you resume.",
+        };
     }
 
     private static ObjectAction Suspend(Target target)
@@ -132,8 +154,17 @@ internal static class ObjectActions
         var isSuspended = target.Document.Flag("spec", "suspend") == true;
         var patch = target.Spec("suspend", !isSuspended);
         var type = target.Item.Resource == Workflow.Resource ? " --type merge" : "";
-        return new("pause", isSuspended ? "Resume" : "Suspend",
-            $"{target.Command("patch")} -p '{patch.Patch.ToJsonString()}'{type}", patch);
+        return new(isSuspended ? "resume" : "pause", isSuspended ? "Resume" : "Suspend",
+            $"{target.Command("patch")} -p '{patch.Patch.ToJsonString()}'{type}", patch)
+        {
+            Effect = (isSuspended, IsJob: target.Item.Resource == Job.Resource) switch
+            {
+                (true, true) => "Starts the Job's pods.",
+                (false, true) => "Deletes the Job's running pods. They start from the beginning when you resume.",
+                (true, false) => "Starts runs on schedule again. A run that was missed may start at once.",
+                (false, false) => "Starts no runs on schedule until you resume. Active runs continue.",
+            },
+        };
     }
 
     private static ObjectAction RunNow(Target target)
@@ -152,6 +183,8 @@ internal static class ObjectActions
                 ["controller"] = true,
             }))
         {
+            Effect = "Creates a Job from the template. It also runs beside an active one.",
+            Source = template,
             IsRemedy = true,
         };
     }
@@ -161,7 +194,11 @@ internal static class ObjectActions
         var place = target.Item.Namespace!;
         var run = target.Item.As<Workflow>().ToRunDocument(name: null, scheduledTime: null);
         var command = $"controlplane workflow run -n {place} {target.Item.Name}";
-        return new("run", "Run now", command, new CreateChange(WorkflowRun.Resource, place, run));
+        return new("run", "Run now", command, new CreateChange(WorkflowRun.Resource, place, run))
+        {
+            Effect = "Starts a run, with the default parameters.",
+            Source = target.Document["spec"],
+        };
     }
 
     // Runs a copy, so that the finished Job keeps its pods and logs.
@@ -176,10 +213,14 @@ internal static class ObjectActions
         }
 
         if (spec.Flag("manualSelector") != true) spec.Remove("selector");
-        const string Clean = "del(.spec.selector, .spec.template.metadata.labels, .metadata.labels)";
-        return new("run", "Run again", $"{target.Kubectl} get job {target.Item.Name} -o json | jq '{Clean}' "
-            + $"| {target.Kubectl} replace --force -f -", target.NewJob(labels, null, spec, null))
+        var paths = string.Join(", ", LabelsOfOneJob.Select(label => $".\"{label}\""));
+        var copy = "{apiVersion, kind, spec, metadata: (.metadata | {generateName: (.name + \"-\"), labels})}"
+            + $" | (.metadata.labels, .spec.template.metadata.labels) |= del({paths})"
+            + (spec.ContainsKey("selector") ? "" : " | del(.spec.selector)");
+        return new("run", "Run again", $"{target.Kubectl} get job {target.Item.Name} -o json | jq '{copy}' "
+            + $"| {target.Kubectl} create -f -", target.NewJob(labels, null, spec, null))
         {
+            Effect = "Creates a copy of this Job. This one keeps its pods and logs.",
             IsRemedy = true,
         };
     }
@@ -190,9 +231,15 @@ internal static class ObjectActions
         return target.Item.As<WorkflowRun>() switch
         {
             { IsFinished: false, IsStopped: false } run => new("stop", "Stop",
-                $"controlplane workflow stop {arguments}", target.Spec("stoppedAttempt", run.Spec.Attempt)),
+                $"controlplane workflow stop {arguments}", target.Spec("stoppedAttempt", run.Spec.Attempt))
+            {
+                Effect = $"Stops attempt {run.Spec.Attempt}, and its running steps.",
+            },
             { IsFinished: true, Status.Phase: WorkflowPhase.Failed } run => new("retry", "Retry",
-                $"controlplane workflow retry {arguments}", target.Spec("attempt", run.Spec.Attempt + 1)),
+                $"controlplane workflow retry {arguments}", target.Spec("attempt", run.Spec.Attempt + 1))
+            {
+                Effect = $"Starts attempt {run.Spec.Attempt + 1}. Steps that have succeeded do not run again.",
+            },
             _ => null,
         };
     }
@@ -200,14 +247,20 @@ internal static class ObjectActions
     private static ObjectAction Cordon(Target target)
     {
         var isCordoned = target.Item.As<Node>().Spec.Unschedulable;
-        return new("close", isCordoned ? "Uncordon" : "Cordon",
-            $"kubectl {(isCordoned ? "uncordon" : "cordon")} {target.Item.Name}",
-            target.Spec("unschedulable", isCordoned ? null : true));
+        var verb = isCordoned ? "uncordon" : "cordon";
+        return new(verb, isCordoned ? "Uncordon" : "Cordon", $"kubectl {verb} {target.Item.Name}",
+            target.Spec("unschedulable", isCordoned ? null : true))
+        {
+            Effect = isCordoned ? "The node gets new pods again." : "The node gets no new pods. Its pods keep running.",
+        };
     }
 
     private static ObjectAction Drain(Target target) => new("drain", "Drain",
         $"kubectl drain {target.Item.Name} --ignore-daemonsets --delete-emptydir-data", new DrainChange(
-            target.Item.Name));
+            target.Item.Name))
+    {
+        Effect = "Cordons the node, and evicts its pods.",
+    };
 
     /// <summary>The target of an action, and the state at the time of the click.</summary>
     private sealed record Target(ResourceObject Item, ClusterSnapshot Cluster, DateTimeOffset Now, int? Number)

@@ -23,15 +23,36 @@ const RECONNECTING = 'connection lost, reconnecting';
 const texts = {};
 let listening = new AbortController();
 
+// The session that this tab uses. Another tab can replace or end the stored one.
+let session = null;
+// Edits that were not saved, by the object's address. They may hold secrets, so they stay out of the browser's storage.
+const drafts = new Map();
+const unsentYaml = () => [...drafts.values().map(draft => draft.text), find('manifests')?.value].filter(Boolean).join('\n---\n');
+
 function showLogin(reason) {
+  if (!find('login').hidden) return;
   for (const open of document.querySelectorAll('dialog[open]')) open.close();
-  storage.removeItem('session');
+  if (storage.getItem('session') === session) storage.removeItem('session');
+  listening.abort();
+  find('unsent').hidden = !unsentYaml();
+  find('unsent').querySelector('textarea').value = unsentYaml();
   find('reason').textContent = reason;
   find('login').hidden = false;
   fetch('/oidc/enabled').then(response => response.json()).then(on => { find('oidc').hidden = !on; }, () => {});
-  for (const id of ['cluster', 'logout', 'find', 'when']) find(id).hidden = true;
+  for (const id of ['cluster', 'user', 'logout', 'find', 'when']) find(id).hidden = true;
   setState('not logged in');
 }
+
+const endSession = token => fetch('/logout', { method: 'POST', headers: { Authorization: `Bearer ${token}` }, keepalive: true })
+  .then(response => response.ok ? '' : response.text(), () => 'the server cannot be reached');
+
+addEventListener('storage', () => {
+  const stored = storage.getItem('session');
+  if (stored === session) return;
+  if (!stored) showLogin('You have logged out in another tab.');
+  else if (unsentYaml()) showLogin('You have logged in again in another tab. Reload this page.');
+  else location.reload();
+});
 
 // A login link carries its ticket in the URL fragment.
 async function redeem() {
@@ -40,10 +61,15 @@ async function redeem() {
   history.replaceState(null, '', location.pathname + location.search);
   const response = await fetch('/login', { method: 'POST', body: ticket });
   if (response.ok) {
-    storage.setItem('session', await response.text());
+    const token = await response.text();
+    const earlier = storage.getItem('session');
+    storage.setItem('session', token);
     sessionStorage.removeItem('visited');
-    return '';
+    // A browser has one session, so that Log out also ends the streams and shells of its other tabs.
+    const failure = earlier && await endSession(earlier);
+    return failure ? `The earlier session of this browser may work until it expires: ${failure}` : '';
   }
+  if (response.status !== 401) return `The login failed: ${await response.text()}. Open the link again.`;
   return 'This link was already used, has expired, or is for another cluster.';
 }
 
@@ -173,7 +199,7 @@ function showAges(root) {
 
 // Keeps the page's stream open, reconnecting as needed. Each new stream starts from empty content.
 async function follow() {
-  for (;;) {
+  while (find('login').hidden) {
     const signal = listening.signal;
     const silence = new AbortController();
     let watchdog;
@@ -279,21 +305,24 @@ const ACTION_MS_MAX = 30_000;
 const APP_ACTION_MS_MAX = 30 * 60_000;
 const UNKNOWN = 'The outcome is unknown; check the object before you try again.';
 let pending;
-function openDialog({ do: name, of, command, number, revision }, label) {
+function openDialog({ do: name, of, command, number, revision, effect = '', shown }, label) {
   const isEdit = name === 'edit';
   const isVariable = name === 'app-set';
   const hasPlan = name === 'drain' || name === 'revert';
   showNotice('');
-  pending = { name, of, closing: new AbortController(), revision: Number(revision ?? 0), isPreviewed: !isEdit && !hasPlan,
-    before: find('yaml')?.querySelector('.yaml')?.textContent };
+  const draft = isEdit ? drafts.get(of) : null;
+  pending = { name, of, shown, closing: new AbortController(), revision: Number(revision ?? 0), isPreviewed: !isEdit && !hasPlan,
+    before: draft?.before ?? find('yaml')?.querySelector('.yaml')?.textContent };
   find('question').textContent = isVariable ? label : `${label}: ${of.split('/').at(-1)}`;
   find('variable').hidden = find('variable').disabled = !isVariable;
   find('line').textContent = command;
   find('count').hidden = !number;
+  find('number').required = Boolean(number);
   find('number').value = number ?? '';
   find('text').hidden = !isEdit;
-  find('text').value = isEdit ? pending.before : '';
-  showResult('');
+  find('text').value = isEdit ? draft?.text ?? pending.before : '';
+  showResult(draft ? 'This is your unsaved edit. Cancel discards it.' : effect);
+  for (const copy of dialog.querySelectorAll('.copy')) copy.textContent = 'Copy';
   find('go').disabled = false;
   find('go').textContent = isEdit ? 'Check' : label;
   dialog.showModal();
@@ -309,7 +338,7 @@ function showResult(text) {
 
 async function act(isTrial) {
   const now = pending;
-  const { name, of, before, revision } = now;
+  const { name, of, before, revision, shown } = now;
   find('go').disabled = true;
   if (name === 'rollback') showResult('Rolling back. Once started, this continues if you close the dialog.');
   if (name.startsWith('app-')) showResult('In progress. Once started, this continues if you close the dialog.');
@@ -322,7 +351,7 @@ async function act(isTrial) {
       method: 'POST',
       signal: AbortSignal.any([now.closing.signal, AbortSignal.timeout(isLong ? APP_ACTION_MS_MAX : ACTION_MS_MAX)]),
       body: JSON.stringify({ do: name, number: find('count').hidden ? null : find('number').valueAsNumber, isTrial,
-        ...variable, revision, before: name === 'edit' ? before : null, after: name === 'edit' ? find('text').value : null }),
+        ...variable, revision, shown, before: name === 'edit' ? before : null, after: name === 'edit' ? find('text').value : null }),
     });
     if (now !== pending || !dialog.open) return;
     if (!response.ok) {
@@ -331,12 +360,18 @@ async function act(isTrial) {
       // A proxy's error, or a write that timed out.
       return showResult(response.status >= 502 && !isTrial ? `${reason}\n${UNKNOWN}` : reason);
     }
-    const { text, isDone } = await response.json();
+    const { text, isDone, changed } = await response.json();
     showResult(text);
-    if (isTrial) {
+    if (changed) {
+      now.shown = changed.shown;
+      find('question').textContent = `${changed.label}: ${of.split('/').at(-1)}`;
+      find('go').textContent = changed.label;
+      find('line').textContent = changed.command;
+    } else if (isTrial) {
       now.isPreviewed = true;
       if (name === 'edit') find('go').textContent = 'Save';
     } else if (isDone) {
+      if (name === 'edit') drafts.delete(of);
       dialog.close();
       showNotice(text, true);
     } else {
@@ -370,22 +405,23 @@ dialog.addEventListener('close', () => {
 });
 dialog.addEventListener('cancel', () => pending.closing.abort());
 find('leave').addEventListener('click', () => {
+  if (pending.name === 'edit') drafts.delete(pending.of);
   pending.closing.abort();
   dialog.close();
 });
 find('text').addEventListener('input', () => {
+  drafts.set(pending.of, { before: pending.before, text: find('text').value });
   pending.isPreviewed = false;
   find('go').textContent = 'Check';
 });
 find('number').addEventListener('input', () => {
-  find('line').textContent = find('line').textContent.replace(/=\d*$/, `=${find('number').value}`);
+  find('line').textContent = find('line').textContent.replace(/=[^=]*$/, `=${find('number').value}`);
 });
 
 find('logout').addEventListener('click', async () => {
-  const headers = { Authorization: `Bearer ${storage.getItem('session')}` };
+  const token = storage.getItem('session');
   storage.removeItem('session');
-  const problem = await fetch('/logout', { method: 'POST', headers })
-    .then(response => response.ok ? '' : response.text(), () => 'the server cannot be reached');
+  const problem = await endSession(token);
   if (problem) alert(`This browser is logged out, but a copy of its session may work until it expires: ${problem}`);
   location.reload();
 });
@@ -406,7 +442,10 @@ async function goHome() {
 }
 
 const problem = await redeem().catch(() => 'The server is not responding; reload the page.');
-if (storage.getItem('session')) {
+session = storage.getItem('session');
+if (session) {
+  if (problem) showNotice(problem);
+  request('/user').then(async response => { if (response.ok) find('user').textContent = await response.text(); }, () => {});
   goHome().catch(() => {});
   follow();
   document.body.dataset.session = 'open';

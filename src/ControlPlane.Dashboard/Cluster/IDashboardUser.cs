@@ -7,6 +7,8 @@ namespace ControlPlane.Dashboard.Cluster;
 /// <summary>A logged-in user, with the same permissions as in the API.</summary>
 public interface IDashboardUser
 {
+    string Name { get; }
+
     /// <summary>Whether the user is in <c>system:masters</c>, and so sees everything, including the servers.</summary>
     bool IsAdministrator { get; }
 

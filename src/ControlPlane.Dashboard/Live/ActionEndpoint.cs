@@ -39,7 +39,7 @@ internal sealed class ActionEndpoint(ActionRunner runner)
         }
         catch (ApiException rejection)
         {
-            await RejectAsync(rejection.Status.Code, rejection.Message);
+            await RejectAsync(rejection.Status.Code, PatchError.Shorten(rejection.Message));
         }
         catch (JsonException error)
         {

@@ -1,4 +1,7 @@
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Login;
@@ -7,8 +10,8 @@ using Microsoft.AspNetCore.Http;
 namespace ControlPlane.Dashboard.Live;
 
 /// <summary>
-/// Handles <c>POST /manifests?do=preview|apply&amp;namespace=NS</c>, whose body is YAML or JSON. Returns an
-/// <see cref="ApplyResponse"/> or a plain-text error.
+/// Handles <c>POST /manifests?do=preview|apply&amp;namespace=NS&amp;shown=FINGERPRINT</c>, whose body is YAML or JSON.
+/// Returns an <see cref="ApplyResponse"/> or a plain-text error.
 /// </summary>
 internal sealed class ApplyEndpoint(DashboardSources sources, IDashboardLogin login)
 {
@@ -33,10 +36,9 @@ internal sealed class ApplyEndpoint(DashboardSources sources, IDashboardLogin lo
                 var other => throw ApiErrors.BadRequest($"do: \"{other}\" is not an action; use preview or apply"),
             };
             var @namespace = context.Request.Query["namespace"].ToString().Trim();
-            var report = await RunAsync(session.User, await ReadAsync(context),
-                @namespace.Length > 0 ? @namespace : "default", isPreview, context.RequestAborted);
-            var response = new ApplyResponse(
-                [.. report.Objects.Select(result => ToJson(result, isPreview))], report.PlacementError);
+            var confirmed = isPreview ? null : context.Request.Query["shown"].ToString();
+            var response = await RespondAsync(session.User, await ReadAsync(context),
+                @namespace.Length > 0 ? @namespace : "default", confirmed, context.RequestAborted);
             context.Response.ContentType = "application/json";
             await context.Response.WriteAsync(JsonSerializer.Serialize(response, LiveJson.Default.ApplyResponse));
         }
@@ -64,10 +66,22 @@ internal sealed class ApplyEndpoint(DashboardSources sources, IDashboardLogin lo
         return content.ToArray();
     }
 
-    private async Task<ManifestReport> RunAsync(
-        IDashboardUser user, byte[] content, string @namespace, bool isPreview, CancellationToken cancellationToken)
+    /// <param name="confirmed">The fingerprint of the preview that the user has confirmed, or null for none.</param>
+    private async Task<ApplyResponse> RespondAsync(
+        IDashboardUser user, byte[] content, string @namespace, string? confirmed, CancellationToken cancellationToken)
     {
-        if (!isPreview) return await user.Manifests.ApplyAsync(content, @namespace, false, cancellationToken);
+        var preview = await PreviewAsync(user, content, @namespace, cancellationToken);
+        var fingerprint = FingerprintOf(preview);
+        var isPreview = confirmed != fingerprint;
+        var report =
+            isPreview ? preview : await user.Manifests.ApplyAsync(content, @namespace, false, cancellationToken);
+        return new([.. report.Objects.Select(result => ToJson(result, isPreview))], report.PlacementError,
+            isPreview ? fingerprint : null);
+    }
+
+    private async Task<ManifestReport> PreviewAsync(
+        IDashboardUser user, byte[] content, string @namespace, CancellationToken cancellationToken)
+    {
         await _previews.WaitAsync(cancellationToken);
         try
         {
@@ -79,23 +93,36 @@ internal sealed class ApplyEndpoint(DashboardSources sources, IDashboardLogin lo
         }
     }
 
+    // Covers what would be overwritten. A new line may have an allocated value, which differs in each dry run.
+    private string FingerprintOf(ManifestReport preview)
+    {
+        var parts = preview.Objects.SelectMany(result =>
+        {
+            var lines = result.Before is null ? [] : DiffOf(result)?.Split('\n') ?? [];
+            var version = result.Before?.Resource == Secret.Resource ? result.Before.ResourceVersion : 0;
+            return lines.Where(line => line.StartsWith('-'))
+                .Append($"{result.Outcome} {result.Before?.Uid} {version} {lines.Count(line => line.StartsWith('+'))}");
+        });
+        return Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(string.Join('\n', parts))), 0, 8);
+    }
+
     private AppliedObject ToJson(ManifestResult result, bool isPreview) => new(
-        result.Label, result.After?.Namespace, result.Outcome, result.Messages,
+        result.Label, result.After?.Namespace, result.Outcome, [.. result.Messages.Select(PatchError.Shorten)],
         (isPreview ? result.Before : result.After) is { } stored ? ObjectAddresses.Of(stored.Key) : null,
         isPreview ? DiffOf(result) : null, result.Placement);
 
     private string? DiffOf(ManifestResult result)
     {
         if (result.After is null || result.Outcome == "unchanged") return null;
-        var after = YamlOf(result.After);
+        var after = YamlOf(result.After, result.Before);
         if (result.Before is null) return string.Join('\n', after.Split('\n').Select(line => $"+ {line}"));
         return LineDiff.Between(YamlOf(result.Before), after) is { Length: > 0 } diff ? diff.TrimEnd()
-            : "Only hidden values can change: a Secret's data, or the last applied configuration.";
+            : "Only the record of the last applied configuration would change.";
     }
 
-    private string YamlOf(ResourceObject item)
+    private string YamlOf(ResourceObject item, ResourceObject? earlier = null)
     {
-        var document = DisplayDocument.Of(item);
+        var document = DisplayDocument.Of(item, earlier);
         document.Remove("status");
         foreach (var field in ServerFields) document.Metadata().Remove(field);
         if (document.Object("metadata", "annotations") is { Count: 0 }) document.Metadata().Remove("annotations");
@@ -104,7 +131,8 @@ internal sealed class ApplyEndpoint(DashboardSources sources, IDashboardLogin lo
 }
 
 /// <inheritdoc cref="ManifestReport"/>
-internal sealed record ApplyResponse(IReadOnlyList<AppliedObject> Objects, string? PlacementError);
+/// <param name="Shown">Identifies a preview, for its confirmation. Null if the objects were applied.</param>
+internal sealed record ApplyResponse(IReadOnlyList<AppliedObject> Objects, string? PlacementError, string? Shown);
 
 /// <summary>A <see cref="ManifestResult"/> for the page.</summary>
 /// <param name="Address">The object's page, if it exists.</param>

@@ -7,11 +7,14 @@ namespace ControlPlane.Dashboard.Live;
 /// <summary>Prepares objects for display.</summary>
 internal static class DisplayDocument
 {
+    private const string Hidden = "(not shown)";
+
     /// <summary>
     /// Returns the document without machine-only fields. Secret values are redacted, because others may see the screen.
     /// A queue's users are left out, because the viewer may belong to another team.
     /// </summary>
-    public static JsonObject Of(ResourceObject item)
+    /// <param name="earlier">If not null, a Secret's values that differ from this version's are marked.</param>
+    public static JsonObject Of(ResourceObject item, ResourceObject? earlier = null)
     {
         var document = item.ToDocument();
         document.Metadata().Remove("managedFields");
@@ -22,7 +25,21 @@ internal static class DisplayDocument
         }
 
         if (item.Resource != Secret.Resource) return document;
-        foreach (var (name, _) in (document.Object("data") ?? []).ToList()) document["data"]![name] = "(not shown)";
+        var old = (earlier ?? item).ToDocument().Object("data");
+        foreach (var (name, value) in (document.Object("data") ?? []).ToList())
+        {
+            document["data"]![name] = JsonNode.DeepEquals(old?[name], value) ? Hidden : "(a new value, not shown)";
+        }
+
         return document;
+    }
+
+    /// <summary>Puts a Secret's values in place of those that a document hides.</summary>
+    public static void RestoreValues(JsonObject document, ResourceObject secret)
+    {
+        foreach (var (name, value) in secret.ToDocument().Object("data") ?? [])
+        {
+            if (document.Text("data", name) == Hidden) document["data"]![name] = value?.DeepClone();
+        }
     }
 }

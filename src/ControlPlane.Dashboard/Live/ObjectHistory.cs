@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.CronJobs;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Selectors;
 using ControlPlane.Dashboard.Cluster;
 
@@ -50,20 +49,22 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
         return changes;
     }
 
-    /// <summary>Returns the merge patch that reverts the change at a revision.</summary>
+    /// <summary>Returns the edit that reverts the change at a revision.</summary>
     /// <exception cref="ApiException">The object has no such change in the retained history.</exception>
-    public async Task<JsonNode> UndoAsync(ResourceObject item, long revision, CancellationToken cancellationToken)
+    public async Task<(JsonObject Before, JsonObject After)> UndoAsync(
+        ResourceObject item, long revision, CancellationToken cancellationToken)
     {
         if (revision <= item.ResourceVersion && await ReadAsync(item.Key, revision, cancellationToken) is { } after
             && await ReadAsync(item.Key, revision - 1, cancellationToken) is { } before && before.Uid == item.Uid)
         {
-            return MergePatch.Between(Wanted(after.ToDocument()), Wanted(before.ToDocument()));
+            return (Wanted(after.ToDocument()), Wanted(before.ToDocument()));
         }
 
         throw ApiErrors.NotNow($"the history of {item.Key} does not reach revision {revision}; edit the YAML instead");
     }
 
-    private static JsonObject Wanted(JsonObject document)
+    /// <summary>Removes what the server and the controllers write.</summary>
+    public static JsonObject Wanted(JsonObject document)
     {
         document.Remove("status");
 
@@ -74,8 +75,6 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
         metadata.Remove("generation");
         metadata.Remove("managedFields");
 
-        // Ensure that the map exists, so that a patch removes individual entries and never the whole map.
-        metadata.ObjectOrNew("labels");
         foreach (var name in AnnotationsOfControllers) metadata.ObjectOrNew("annotations").Remove(name);
         return document;
     }

@@ -13,7 +13,7 @@ internal sealed class StreamRouter(
     ClusterWatch cluster, PageStream pages, DashboardSources sources, IDashboardLogin login, TimeProvider time,
     CancellationToken stopping)
 {
-    public static readonly IReadOnlyList<string> Paths = ["/live", "/log", "/home"];
+    public static readonly IReadOnlyList<string> Paths = ["/live", "/log", "/home", "/user"];
 
     private readonly WorkloadLog _logs = new(cluster, sources.Logs, time);
 
@@ -54,6 +54,7 @@ internal sealed class StreamRouter(
                 ("/live", _) => pages.SendAsync(output, view, session, linked.Token),
                 ("/log", { App: not null }) => new AppLogStream(output, view, session, time).SendAsync(linked.Token),
                 ("/log", { About: not null }) => _logs.SendAsync(output, view, session, linked.Token),
+                ("/user", _) => output.WriteAsync(session.User.Name, linked.Token),
                 ("/home", _) => output.WriteAsync(HomeOf(session.User), linked.Token),
                 _ => null,
             };
@@ -75,10 +76,9 @@ internal sealed class StreamRouter(
 
     private static Stream BodyOf(HttpContext context, string path)
     {
-        context.Response.ContentType = path == "/home" ? "text/plain" : "application/x-ndjson";
-        var accepted = context.Request.GetTypedHeaders().AcceptEncoding;
-        var isCompressed = path == "/live" && accepted.Any(one => one.Value == "gzip" && one.Quality != 0);
-        if (!isCompressed) return context.Response.Body;
+        context.Response.ContentType =
+            path is "/home" or "/user" ? "text/plain; charset=utf-8" : "application/x-ndjson";
+        if (path != "/live" || !context.Request.AcceptsGzip()) return context.Response.Body;
         context.Response.Headers.ContentEncoding = "gzip";
         return new GZipStream(context.Response.Body, CompressionLevel.Fastest, leaveOpen: true);
     }

@@ -15,13 +15,14 @@ public interface IDashboardLogin
     /// Exchanges a ticket for a session. Returns null if the ticket was already used, has expired or is for another
     /// cluster.
     /// </summary>
-    string? Redeem(string ticket);
+    /// <exception cref="ApiException">The ticket's use cannot be recorded. It stays valid.</exception>
+    Task<string?> RedeemAsync(string ticket);
 
     /// <summary>Returns the opaque identity of the user who asked for the link, or null if the session is invalid.
     /// </summary>
     string? IdentityOf(string session);
 
     /// <summary>Revokes a session. Does nothing if it is invalid.</summary>
-    /// <exception cref="Api.Errors.ApiException">Other servers may still accept the session.</exception>
+    /// <exception cref="ApiException">Other servers may still accept the session.</exception>
     Task LogOutAsync(string session);
 }

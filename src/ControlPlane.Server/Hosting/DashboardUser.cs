@@ -12,6 +12,8 @@ namespace ControlPlane.Server.Hosting;
 /// <summary>Lets the dashboard use this server as one user.</summary>
 internal sealed class DashboardUser(ApiServerHost api, Caller caller) : IDashboardUser
 {
+    public string Name => caller.Name;
+
     public bool IsAdministrator => caller.IsIn(Caller.Masters);
 
     public IResourceClient Client => api.Client.For(caller);

@@ -38,7 +38,7 @@ internal sealed class DashboardLogin(Func<string, byte[]> keyFor, TimeProvider t
         };
     }
 
-    /// <summary>Issues the ticket for a user's login link. It can be redeemed once per server.</summary>
+    /// <summary>Issues the ticket for a user's login link. It can be redeemed once.</summary>
     public string IssueLink(Caller caller)
     {
         var user = new JsonObject { ["name"] = caller.Name };
@@ -53,6 +53,12 @@ internal sealed class DashboardLogin(Func<string, byte[]> keyFor, TimeProvider t
     /// <summary>Issues an administrator's ticket, for the user who started the server.</summary>
     public string IssueAdministratorLink() => _links.Issue(LinkLifetime, ConsoleIdentity).Ticket;
 
+    /// <summary>Returns the identity in an unused link's ticket, or null if the ticket is invalid.</summary>
+    public string? IdentityOfLink(string ticket) => _links.PayloadOf(ticket);
+
+    public Task<string?> RedeemAsync(string ticket) => Task.FromResult(Redeem(ticket));
+
+    /// <summary>Marks the ticket as used in this process only. See <see cref="SharedLogouts"/>.</summary>
     public string? Redeem(string ticket) => _links.PayloadOf(ticket) is { } identity && _links.Revoke(ticket)
         ? _sessions.Issue(Limit(SessionLifetime, CallerOf(identity)), identity).Ticket
         : null;

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Dashboard.Login;
@@ -6,19 +7,28 @@ using ControlPlane.Replica;
 namespace ControlPlane.Server.Security;
 
 /// <summary>
-/// Records the dashboard's logouts in the store, so that they apply on every server and after a restart. Thread-safe.
+/// Records the dashboard's logouts and used links in the store, so that they apply on every server and after a restart.
+/// Thread-safe.
 /// </summary>
 internal sealed class SharedLogouts(DashboardLogin local, IReplicatedStore store, TimeProvider time) : IDashboardLogin
 {
-    /// <summary>The limit on one user's records, which no quota covers. Each is kept for about twelve hours.</summary>
+    /// <summary>The limit on one user's records of each sort, which no quota covers.</summary>
     public const int PerUserMax = 200;
 
     // Another server's clock may be behind, and must not see the session revive.
     private static readonly TimeSpan ClockSkewMax = TimeSpan.FromHours(1);
 
     private readonly KeyRecords _logouts = new(store, KeyRecords.Logouts);
+    private readonly KeyRecords _logins = new(store, KeyRecords.Logins);
 
-    public string? Redeem(string ticket) => local.Redeem(ticket);
+    public async Task<string?> RedeemAsync(string ticket)
+    {
+        if (local.IdentityOfLink(ticket) is not { } identity) return null;
+        var attempt = Guid.NewGuid().ToString();
+        var first = await RecordAsync(_logins, ticket, identity, new() { ["attempt"] = attempt },
+            $"you have logged in {PerUserMax} times in two hours; try again later");
+        return first.Text("attempt") == attempt ? local.Redeem(ticket) : null;
+    }
 
     public string? IdentityOf(string session) =>
         local.IdentityOf(session) is { } identity && _logouts.Find(NameOf(session)) is null ? identity : null;
@@ -27,30 +37,30 @@ internal sealed class SharedLogouts(DashboardLogin local, IReplicatedStore store
     {
         if (IdentityOf(session) is not { } identity) return;
         await local.LogOutAsync(session);
-        try
-        {
-            await RecordAsync(session, UserRecords.IdOf(DashboardLogin.CallerOf(identity).Name));
-        }
-        catch (StoreUnavailableException unavailable)
-        {
-            throw ApiErrors.ServiceUnavailable(unavailable.Message, unavailable);
-        }
+        await RecordAsync(_logouts, session, identity, [], $"you have logged out {PerUserMax} times in half a day; "
+            + "to end all of your sessions, ask an administrator to revoke your credential");
     }
 
     // EXPIRY.ID, without the signature. The names therefore sort by expiry.
     private static string NameOf(string session) => string.Join('.', session.Split('.')[..2]);
 
     // Not canceled with the request, because a user may close the tab at once.
-    private async Task RecordAsync(string session, string user)
+    private async Task<JsonNode?> RecordAsync(
+        KeyRecords table, string ticket, string identity, JsonObject record, string limitMessage)
     {
-        var expired = (time.GetUtcNow() - ClockSkewMax).ToUnixTimeSeconds();
-        await _logouts.DeleteBeforeAsync($"{expired}", CancellationToken.None);
-        if (_logouts.Names.Count(name => _logouts.Find(name).Text("user") == user) >= PerUserMax)
+        var user = UserRecords.IdOf(DashboardLogin.CallerOf(identity).Name);
+        record["user"] = user;
+        try
         {
-            throw ApiErrors.NotNow($"you have logged out {PerUserMax} times in half a day; to end all of your "
-                + "sessions, ask an administrator to revoke your credential");
+            var expired = (time.GetUtcNow() - ClockSkewMax).ToUnixTimeSeconds();
+            await table.DeleteBeforeAsync($"{expired}", CancellationToken.None);
+            return table.Names.Count(name => table.Find(name).Text("user") == user) < PerUserMax
+                ? await table.GetOrAddAsync(NameOf(ticket), record, CancellationToken.None)
+                : throw ApiErrors.NotNow(limitMessage);
         }
-
-        await _logouts.PutAsync(NameOf(session), new() { ["user"] = user }, CancellationToken.None);
+        catch (StoreUnavailableException unavailable)
+        {
+            throw ApiErrors.ServiceUnavailable(unavailable.Message, unavailable);
+        }
     }
 }

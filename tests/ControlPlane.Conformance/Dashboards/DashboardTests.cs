@@ -101,7 +101,7 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
 
         await kubectl.OkAsync("set", "env", "deployment/crash", "COLOUR=red");
         await browser.DoAsync("open /o/apps/deployments/default/crash", "see (kubectl-set)", "see begins", "fits",
-            "judged", "picture object", "click Undo", "find #told:has-text('COLOUR')", "press Enter", "see Done: Edit");
+            "judged", "picture object", "click Undo", "find #told:has-text('COLOUR')", "press Enter", "see Done: Undo");
         Assert.DoesNotContain("COLOUR", await kubectl.OkAsync("get", "deployment/crash", "-o", "jsonpath={.spec}"));
 
         await browser.DoAsync("open /o/apps/deployments/default/probed", "see Shell in c", "press s",

@@ -30,7 +30,7 @@ public sealed partial class DashboardPermissionTests
 
         var changed = Settings.Replace("one", "two");
         var diff = (await ApplyAsync(browser, "preview", space, changed)).Items("objects").Single().Text("diff");
-        Assert.Matches(@"(?s)^- .*one.*\n\+ .*two", diff);
+        Assert.Matches(@"(?ms)^- .*one.*\n\+ .*two", diff);
         Assert.Equal(["configured"], Outcomes(await ApplyAsync(browser, "apply", space, changed)));
         var stored = await server.Host.Client.GetAsync(new(ConfigMap.Resource, space, "settings"), default);
         Assert.Equal("two", stored.ToDocument().Text("data", "a"));
@@ -179,6 +179,8 @@ public sealed partial class DashboardPermissionTests
     private static async Task<JsonNode> ApplyAsync(
         HttpClient browser, string action, string space, params string[] objects)
     {
+        var preview = action == "apply" ? await ApplyAsync(browser, "preview", space, objects) : null;
+        if (preview is not null) action += $"&shown={preview.Text("shown")}";
         using var response = await PostAsync(browser, action, space, objects);
         var body = await response.Content.ReadAsStringAsync();
         Assert.True(response.IsSuccessStatusCode, body);

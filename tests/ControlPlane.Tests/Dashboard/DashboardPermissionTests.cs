@@ -8,6 +8,7 @@ using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pki;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Client.Yaml;
 using ControlPlane.Dashboard;
 using ControlPlane.Dashboard.Actions;
 using ControlPlane.Dashboard.Cluster;
@@ -66,8 +67,8 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         _app.UseWebSockets();
         var api = server.Host;
         _app.MapDashboard(
-            new(api.Client, api.Logs, () => api.Kinds, document => document.ToJsonString(),
-                text => JsonNode.Parse(text)!.AsObject(),
+            new(api.Client, api.Logs, () => api.Kinds, document => YamlDocuments.Write(document),
+                text => YamlDocuments.Read(text, "edit")[0].Root.AsObject(),
                 identity => new DashboardUser(api, DashboardLogin.CallerOf(identity)), () => api.Revisions,
                 new FakeServerAccess(), api.UsageHistory),
             _login, TimeProvider.System, _stopping.Token);
@@ -85,7 +86,7 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
     public void Every_route_is_static_or_covered_by_a_test_below()
     {
         string[] covered =
-            ["/live", "/log", "/home", "/do", "/shell", "/manifests", "/hubs/page", "/hubs/page/negotiate"];
+            ["/live", "/log", "/home", "/user", "/do", "/shell", "/manifests", "/hubs/page", "/hubs/page/negotiate"];
         var routes = ((IEndpointRouteBuilder)_app).DataSources.SelectMany(source => source.Endpoints)
             .Select(endpoint => ((RouteEndpoint)endpoint).RoutePattern.RawText!)
             .Except([.. PageView.Tabs.Select(tab => tab.Path), "/o/{**object}", "/k/{**kind}", "/login", "/logout"])

@@ -391,6 +391,8 @@ public sealed class DashboardTests
     /// <summary>An administrator who drains no nodes, and whose shells only wait for input.</summary>
     private sealed class StubAdministrator(IResourceClient client) : IDashboardUser
     {
+        public string Name => "admin";
+
         public bool IsAdministrator => true;
 
         public IResourceClient Client => client;

@@ -2,7 +2,6 @@ using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Dashboard.Actions;
-using ControlPlane.Dashboard.Live;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
 
@@ -49,8 +48,8 @@ public sealed class ObjectActionsTests
         var node = _api.Create(Node.Resource, Given.Parse("{'metadata':{'name':'n'}}"));
         Assert.Equal(["Cordon", "Drain", "Delete"], LabelsOf(node));
         node = _api.Patch(node.Key, Given.Parse("{'spec':{'unschedulable':true}}"));
-        Assert.Equal("kubectl uncordon n", ActionOf(node, "close").Command);
-        var opening = Assert.IsType<PatchChange>(ActionOf(node, "close").Change);
+        Assert.Equal("kubectl uncordon n", ActionOf(node, "uncordon").Command);
+        var opening = Assert.IsType<PatchChange>(ActionOf(node, "uncordon").Change);
         node = _api.Patch(node.Key, opening.Patch.AsObject());
         Assert.False(node.As<Node>().Spec.Unschedulable);
     }

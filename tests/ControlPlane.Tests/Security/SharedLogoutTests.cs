@@ -27,10 +27,19 @@ public sealed class SharedLogoutTests
     }
 
     [Fact]
+    public async Task A_link_works_once_across_servers_and_restarts()
+    {
+        var link = new DashboardLogin(_keys, _time).IssueLink(new Caller("ann", []));
+        Assert.NotNull(NewServer().IdentityOf((await NewServer().RedeemAsync(link))!));
+        Assert.Null(await NewServer().RedeemAsync(link));
+    }
+
+    [Fact]
     public async Task Nothing_is_stored_for_an_invalid_session()
     {
         var server = NewServer();
         await server.LogOutAsync("guess");
+        Assert.Null(await server.RedeemAsync("guess"));
         Assert.Equal(0, _store.Latest.KeyCount);
     }
 

@@ -12,6 +12,8 @@ const wording = {
 };
 // Counts edits, so that the response to an earlier text cannot enable Apply.
 let version = 0;
+// Identifies the preview on the page. The server applies nothing if the objects have changed since.
+let shown = '';
 
 function element(name, className, ...children) {
   const node = Object.assign(document.createElement(name), { className });
@@ -54,28 +56,32 @@ function defaultNamespace() {
 
 async function send(action) {
   const sent = ++version;
-  const isPreview = action === 'preview';
-  const tense = isPreview ? 'future' : 'past';
+  let isPreview = action === 'preview';
   allowApply(false);
   results.replaceChildren();
   setStatus(isPreview ? 'Checking…' : 'Applying…');
   try {
-    const response = await request('/manifests', { do: action, namespace: defaultNamespace() }, { method: 'POST', body: editor.value });
+    const response = await request('/manifests', { do: action, namespace: defaultNamespace(), shown }, { method: 'POST', body: editor.value });
     const body = await response.text();
     if (isPreview && sent !== version) return;
     if (response.status === 401) return setStatus('Your session has ended. Copy your YAML, and log in again.', 'bad');
     if (!response.ok) return setStatus(body || `The server returned ${response.status}.`, 'bad');
-    const { objects, placementError } = JSON.parse(body);
+    const { objects, placementError, shown: previewed } = JSON.parse(body);
+    const isOutdated = !isPreview && Boolean(previewed);
+    isPreview ||= isOutdated;
+    shown = previewed ?? '';
+    const tense = isPreview ? 'future' : 'past';
     const isRejected = objects.some(({ outcome }) => outcome === 'rejected');
     const counts = Object.entries(wording)
       .map(([outcome, words]) => [objects.filter(one => one.outcome === outcome).length, words[tense]])
       .filter(([count]) => count > 0).map(parts => parts.join(' ')).join(', ');
-    if (isRejected) setStatus(`${counts}. Resolve the errors, then preview again.`, 'bad');
+    if (isOutdated) setStatus(`Nothing was applied, because the objects have changed since the preview. Now: ${counts}.`, 'warn');
+    else if (isRejected) setStatus(`${counts}. Resolve the errors, then preview again.`, 'bad');
     else setStatus(isPreview ? `${counts}. Nothing is stored yet.` : `Applied: ${counts}.`, isPreview ? '' : 'fine');
     const rejectedFirst = objects.toSorted((one, other) => (other.outcome === 'rejected') - (one.outcome === 'rejected'));
     results.append(...rejectedFirst.map(one => resultOf(one, tense)));
     if (placementError) results.append(element('p', 'warning', `Pod placement is not shown: ${placementError}.`));
-    allowApply(isPreview && !isRejected && objects.some(({ outcome }) => outcome !== 'unchanged'));
+    allowApply(isPreview && sent === version && !isRejected && objects.some(({ outcome }) => outcome !== 'unchanged'));
     status.scrollIntoView({ block: 'nearest' });
   } catch {
     setStatus(isPreview ? 'The server is not responding; try again.'
