@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
@@ -52,7 +53,7 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
         var wanted = document.Number("spec", "replicas") ?? 1;
         return applied.Resource.QualifiedName switch
         {
-            "deployments.apps" => OfDeployment(applied.ToDocument(), document, wanted),
+            "deployments.apps" => OfDeployment(applied.ToDocument(), document, current.As<Deployment>()),
             "statefulsets.apps" => OfReplicas(document, wanted, "readyReplicas", "updatedReplicas"),
             "daemonsets.apps" => OfReplicas(
                 document, CountOf(document, "desiredNumberScheduled"), "numberAvailable", "updatedNumberScheduled"),
@@ -71,7 +72,7 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
         };
     }
 
-    private static ObjectReadiness OfDeployment(JsonObject applied, JsonObject document, long wanted)
+    private static ObjectReadiness OfDeployment(JsonObject applied, JsonObject document, Deployment deployment)
     {
         // After an automatic rollback it is ready, but not with what was applied.
         if (!JsonNode.DeepEquals(applied.At("spec", "template"), document.At("spec", "template")))
@@ -79,13 +80,14 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
             return Failed("was rolled back, or changed by someone else");
         }
 
-        if (!IsObserved(document)) return Unseen;
-        if (document.Flag("spec", "paused") == true) return new(ReadinessState.Ready, "is paused");
+        var rollout = DeploymentRollout.Of(deployment);
+        if (!rollout.IsObserved) return Unseen;
+        if (deployment.Spec.Paused == true) return new(ReadinessState.Ready, "is paused");
         var progress = ConditionOf(document, "Progressing");
         if (progress.Text("reason") == "ProgressDeadlineExceeded") return Failed("has exceeded its progress deadline");
-        var oldCount = CountOf(document, "replicas") - CountOf(document, "updatedReplicas");
-        if (oldCount > 0) return Progressing($"has not replaced {oldCount} of its old pods");
-        return OfReplicas(document, wanted, "availableReplicas", "updatedReplicas");
+        if (rollout.OldCount > 0) return Progressing($"has not replaced {rollout.OldCount} of its old pods");
+        return rollout.IsDone ? Ready
+            : Progressing($"has {deployment.Status.AvailableReplicas} of {deployment.Replicas} pods ready");
     }
 
     private static ObjectReadiness OfDatabase(JsonObject applied, JsonObject document)

@@ -183,21 +183,20 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
     {
         var deployment = current.As<Deployment>();
         var status = deployment.Status;
-        var wanted = deployment.Replicas;
+        var rollout = DeploymentRollout.Of(deployment);
         if (AppVersion.VersionIn(current.ToDocument()) != AppVersion.VersionIn(written.ToDocument()))
         {
             return (false, "another deploy or rollback replaced it");
         }
 
         if (deployment.Spec.Paused == true) return (false, "its Deployment is paused; run `kubectl rollout resume`");
-        if (status.ObservedGeneration < deployment.Metadata.Generation) return (false, null);
+        if (!rollout.IsObserved) return (false, null);
 
         // A quota may reject some of the surge pods while the rollout still progresses, and all of them while
         // those of the release before the last one drain.
         var isStuck = status.UpdatedReplicas == 0 && !pods.Exists(IsStopping);
         var rejection = isStuck ? status.Conditions.Find("ReplicaFailure")?.Message : null;
-        return (status.UpdatedReplicas == wanted && status.Replicas == wanted && status.AvailableReplicas == wanted,
-            rejection);
+        return (rollout.IsDone, rejection);
     }
 
     private static ContainerStatus? StatusOf(Pod pod, string process) =>
@@ -216,15 +215,14 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
             return $"it exited with code {exit.ExitCode}{(reason is null ? "" : $": {reason}")}";
         }
 
-        return status.State.Waiting is { Reason: not (null or "ContainerCreating" or "PodInitializing") } waiting
-            ? $"{waiting.Reason}: {waiting.Message}"
-            : null;
+        return PodObstacle.Of(pod) is { IsFailure: true } obstacle ? obstacle.Describe(pod) : null;
     }
 
     public static string? WaitingReasonOf(Pod? pod, string process) => pod switch
     {
         null => null,
         { IsBound: false } => $"it is not scheduled: {pod.Status.Conditions.Find("PodScheduled")?.Message}",
+        _ when PodObstacle.Of(pod) is { Message: { Length: > 0 } message } => message,
         { Status.Phase: PodPhase.Pending } => $"node {pod.Spec.NodeName} is pulling the image or starting it",
         _ when process == Procfile.Release => "it is still running",
         { IsReady: true } => "the rollout has not finished",

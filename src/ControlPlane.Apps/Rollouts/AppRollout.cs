@@ -156,9 +156,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
         {
             await held.KeepAsync(stop);
             return (await Store.ListAsync(Deployment.Resource, stop)).Select(one => one.As<Deployment>()).All(one =>
-                one.Status.ObservedGeneration >= one.Metadata.Generation
-                && one.Status.Replicas == one.Status.UpdatedReplicas
-                && (one.Status.AvailableReplicas > 0 || !WasAvailable(one)));
+                DeploymentRollout.Of(one).HasReplacedAll && (one.Status.AvailableReplicas > 0 || !WasAvailable(one)));
         }
 
         bool WasAvailable(Deployment deployment) => deployment.Replicas > 0 && previous.Any(old =>

@@ -43,8 +43,8 @@ internal sealed class ImagePrefetch(VolumeOperation operation)
             () => client.GetAsync<Pod>(operation.Namespace, created.Metadata.Name, operation.Stop),
             HasEnded, TimeSpan.FromMilliseconds(250), PullTimeout, operation.Time, operation.Stop);
         await client.DeleteIfExistsAsync(created, operation.Stop);
-        var failure = pod.Status.ContainerStatuses.Select(status => status.State.Waiting)
-            .FirstOrDefault(waiting => waiting?.Reason is "ErrImagePull" or "ImagePullBackOff" or "ErrImageNeverPull");
+        var failure = pod.Status.ContainerStatuses.Select(PodObstacle.Of)
+            .FirstOrDefault(obstacle => obstacle?.Cause == PodObstacleCause.ImagePull);
         if (failure is null) return;
         throw new VolumeCopyException($"nothing was stopped, because node {node} cannot get an image: "
             + $"{failure.Message}; correct that, or scale the workload to 0 first");

@@ -12,17 +12,18 @@ internal static class PodMessages
     public static IEnumerable<(string What, Color? Color)> Between(Pod? old, Pod now)
     {
         if (now.IsBound && old?.IsBound != true) yield return ($"scheduled on {now.Spec.NodeName}", Color.Gray);
+        if (PodObstacle.Of(now) is { IsFailure: true } obstacle
+            && obstacle.Reason != (old is null ? null : PodObstacle.Of(old)?.Reason))
+        {
+            var hasSeveral = now.Spec.Containers.Length + now.Spec.InitContainers.Length > 1;
+            var container = hasSeveral ? $" ({obstacle.Container!.Name})" : "";
+            yield return ($"waiting: {obstacle.Describe(now)}{container}", Color.Yellow);
+        }
+
         foreach (var status in now.Status.ContainerStatuses)
         {
             var before = old?.Status.ContainerStatuses.FirstOrDefault(one => one.Name == status.Name);
             var suffix = now.Spec.Containers.Length > 1 ? $" ({status.Name})" : "";
-            if (status.State.Waiting is { Reason: { Length: > 0 } reason } waiting
-                && reason is not ("ContainerCreating" or "PodInitializing") && before?.State.Waiting?.Reason != reason)
-            {
-                var message = string.IsNullOrEmpty(waiting.Message) ? "" : $": {waiting.Message}";
-                yield return ($"waiting: {reason}{message}{suffix}", Color.Yellow);
-            }
-
             if (status.State.Running is not null
                 && (before?.State.Running is null || before.RestartCount != status.RestartCount))
             {
@@ -47,13 +48,11 @@ internal static class PodMessages
                 + $"{pod.Status.Conditions.Find("PodScheduled")?.Message ?? "the scheduler has not processed it yet"}";
         }
 
-        var waiting =
-            pod.Status.ContainerStatuses.FirstOrDefault(status => status.State.Waiting is { Reason: { Length: > 0 } });
-        if (waiting?.State.Waiting is { } reason)
+        if (PodObstacle.Of(pod) is { Container: { } container } obstacle)
         {
-            var ended = waiting.LastState.Terminated is { } last ? "; last exited with code "
-                + $"{last.ExitCode}{(string.IsNullOrWhiteSpace(last.Message) ? "" : $": {last.Message.Trim()}")}" : "";
-            return $"container {waiting.Name} is waiting: {reason.Reason}{ended}";
+            var output = container.LastState.Terminated?.Message?.Trim();
+            return $"container {container.Name} is waiting: {obstacle.Describe(pod)}"
+                + (string.IsNullOrEmpty(output) ? "" : $": {output}");
         }
 
         return $"{pod.Status.Phase?.ToLowerInvariant()} on {pod.Spec.NodeName}";

@@ -61,7 +61,10 @@ internal static class TaskMessages
             .MaxBy(one => one.Metadata.CreationTimestamp)?.Message;
     }
 
-    private static string? ObstacleOf(Pod pod) => pod.IsBound
-        ? pod.Status.ContainerStatuses.FirstOrDefault()?.State.Waiting?.Message
-        : pod.Status.Conditions.Find("PodScheduled")?.Message;
+    /// <summary>Returns why a task has not started, or null.</summary>
+    public static string? ObstacleOf(Pod pod) => PodObstacle.Of(pod) switch
+    {
+        { Cause: PodObstacleCause.CrashLoop } obstacle => obstacle.Describe(pod),
+        var obstacle => obstacle?.Message,
+    };
 }

@@ -122,8 +122,8 @@ public sealed class StartOrderReconciler : IReconciler<Pod>
         {
             "job" when world.Get<Job>(place, name) is { Metadata.IsBeingDeleted: false } job => OfJob(job),
             "deployment" when world.Get<Deployment>(place, name) is { Status: var status } deployment => OfPods(
-                status.ObservedGeneration >= deployment.Metadata.Generation
-                    && (isReplacement || status.UpdatedReplicas == status.Replicas),
+                DeploymentRollout.Of(deployment) is { IsObserved: true } rollout
+                    && (isReplacement || rollout.HasReplacedAll),
                 deployment.Replicas, status.ReadyReplicas,
                 world.OwnedBy<ReplicaSet>(deployment).Where(set => set.Replicas > 0).SelectMany(world.OwnedBy<Pod>)),
             "daemonset" when world.Get<DaemonSet>(place, name) is { Status: var status } daemons => OfPods(

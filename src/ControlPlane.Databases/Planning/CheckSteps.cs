@@ -107,7 +107,7 @@ internal static class CheckSteps
             return All(new Save(world.Operation with { IsRejected = true }), Reject(world, cause));
         }
 
-        if (container?.State.Waiting is { Reason: "ErrImagePull" or "ImagePullBackOff" or "InvalidImageName" } waiting)
+        if (PodObstacle.Of(pod) is { Cause: PodObstacleCause.ImagePull } waiting)
         {
             var image = pod.Spec.Containers[0].Image;
             return Reject(world, $"the image {image} cannot be pulled; correct `image`\n{waiting.Message}".TrimEnd());

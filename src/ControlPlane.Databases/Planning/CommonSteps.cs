@@ -191,7 +191,7 @@ internal static class CommonSteps
                 : $"exited with code {exit.ExitCode} ({exit.Reason})\n{exit.Message}".TrimEnd();
         }
 
-        return status.State.Waiting is { Reason: not (null or "ContainerCreating" or "PodInitializing") } waiting
-            ? $"cannot start: {waiting.Reason}: {waiting.Message}" : null;
+        return PodObstacle.Of(status) is { IsFailure: true } obstacle
+            ? $"cannot start: {obstacle.Reason}: {obstacle.Message}" : null;
     }
 }

@@ -151,19 +151,9 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
         }
 
         if (now < Restarts.UnprovenUntil(pod, status)) return CrashLoop(ended!);
-        if (status.State.Waiting is not { Reason: { Length: > 0 } reason } waiting
-            || reason is "ContainerCreating" or "PodInitializing")
-        {
-            return null;
-        }
-
-        if (reason != "CrashLoopBackOff" || ended is null)
-        {
-            return new("cannot start", $"{reason}: {waiting.Message}".TrimEnd(' ', ':'), null,
-                $"describe pod {pod.Metadata.Name}", since);
-        }
-
-        return CrashLoop(ended);
+        if (PodObstacle.Of(status) is not { IsFailure: true } obstacle) return null;
+        return obstacle.Cause == PodObstacleCause.CrashLoop ? CrashLoop(ended!)
+            : new("cannot start", obstacle.Describe(pod), null, $"describe pod {pod.Metadata.Name}", since);
 
         PodProblem CrashLoop(ContainerStateTerminated last)
         {

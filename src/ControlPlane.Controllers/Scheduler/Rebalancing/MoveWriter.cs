@@ -60,13 +60,8 @@ internal sealed class MoveWriter(ControllerContext context)
         RecordFailure(pod, message);
     }
 
-    private static bool IsAtRest(Deployment deployment)
-    {
-        var status = deployment.Status;
-        var wanted = deployment.Replicas;
-        return deployment.Spec.Paused != true && status.ObservedGeneration >= deployment.Metadata.Generation
-            && status.Replicas == wanted && status.UpdatedReplicas == wanted && status.AvailableReplicas == wanted;
-    }
+    private static bool IsAtRest(Deployment deployment) =>
+        deployment.Spec.Paused != true && DeploymentRollout.Of(deployment).IsDone;
 
     private async Task<T?> OwnerOfAsync<T>(IResource owned, CancellationToken cancellationToken)
         where T : class, IResource<T>
