@@ -68,7 +68,7 @@ public sealed class HostLifeTests(ITestOutputHelper output) : ShopHosts(output, 
         var upgrade = $"'{BinaryProcess.BinaryPath}' setup";
         Assert.Contains("upgrades it by itself", await Hosts.OkAsync(1, upgrade));
         await Hosts.OkAsync(1, "controlplane setup");
-        await UntilAsync(1, UpgradeLog, "nothing is upgraded");
+        await Hosts.FailsAsync(1, "test -e /etc/systemd/system/controlplane-upgrade.service");
 
         await Hosts.OkAsync(1, upgrade);
         await Hosts.OkAsync(2, upgrade);
