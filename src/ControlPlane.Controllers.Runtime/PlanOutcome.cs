@@ -17,7 +17,7 @@ internal readonly record struct PlanWrite(ResourceKey Key, WriteVerb Verb);
 /// The highest revision written, per kind. The caches must reach these revisions before the object is reconciled again,
 /// or it would miss its own new children.
 /// </param>
-internal abstract record PlanOutcome(IReadOnlyDictionary<GroupVersionKind, long> Writes)
+internal closed record PlanOutcome(IReadOnlyDictionary<GroupVersionKind, long> Writes)
 {
     /// <summary>The independent groups that were rejected, by name.</summary>
     public IReadOnlyDictionary<string, WriteRejection> RejectedGroups { get; init; } =

@@ -49,7 +49,7 @@ public interface IMemberOperations
 }
 
 /// <summary>The outcome of a membership change.</summary>
-public abstract record MembershipOutcome
+public closed record MembershipOutcome
 {
     /// <param name="Member">The member after the change, or before it if it was removed.</param>
     public sealed record Done(MemberStatus Member) : MembershipOutcome;

@@ -3,7 +3,7 @@ using ControlPlane.Store.Commands;
 namespace ControlPlane.Replica;
 
 /// <summary>The outcome of a proposal.</summary>
-public abstract record ProposalOutcome
+public closed record ProposalOutcome
 {
     /// <summary>The proposal is committed and applied, and produced <paramref name="Result"/>.</summary>
     public sealed record Committed(Result Result) : ProposalOutcome;

@@ -14,7 +14,7 @@ namespace ControlPlane.Api.Clients;
 /// *SLOT TICKS OFFSET TEXT   is the same for a block of lines
 /// </code>
 /// </summary>
-/// <param name="isCompact">Only if the reader asked for it, since release 0.5 reads only JSON.</param>
+/// <param name="isCompact">False for a reader that wants JSON Lines.</param>
 internal sealed class HistoryEncoder(IBufferWriter<byte> output, bool isCompact)
 {
     /// <summary>Bounds a reader's memory. With more interleaved logs, descriptions are repeated.</summary>

@@ -74,9 +74,6 @@ internal enum HistoryKind
 /// <summary>One record of a response. See <see cref="HistoryEncoder"/>.</summary>
 internal sealed record HistoryLine(DateTimeOffset Time, HistoryKind Kind, string Text)
 {
-    /// <summary>The text of a <see cref="HistoryKind.MissingNode"/> whose pods <c>pods/log</c> can read.</summary>
-    public const string OldAgent = "its agent is older than 0.5; upgrade it";
-
     public string? Node { get; init; }
 
     /// <summary>See <see cref="HistoryQuery.Source"/>.</summary>

@@ -98,7 +98,7 @@ internal sealed class JsonPath
             : null;
     }
 
-    private abstract record Step
+    private closed record Step
     {
         /// <summary>Applies this step to a node.</summary>
         public abstract IEnumerable<JsonNode?> From(JsonNode node);

@@ -5,7 +5,7 @@ namespace ControlPlane.Api.Expressions;
 /// <summary>A node of the syntax tree.</summary>
 /// <param name="Position">The index of its first character, or of its operator.</param>
 /// <param name="Depth">The height of the subtree, which is the recursion depth needed to visit it.</param>
-internal abstract record Syntax(int Position, int Depth);
+internal closed record Syntax(int Position, int Depth);
 
 internal sealed record LiteralSyntax(int Position, object? Value) : Syntax(Position, 1);
 

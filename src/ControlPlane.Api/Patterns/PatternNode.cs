@@ -5,7 +5,7 @@ namespace ControlPlane.Api.Patterns;
 /// <summary>A node of a regular expression's syntax tree.</summary>
 /// <param name="Size">An upper bound on the number of instructions that it compiles to.</param>
 /// <param name="RepeatCount">The largest product of nested repetition counts in it.</param>
-internal abstract record PatternNode(long Size, int RepeatCount);
+internal closed record PatternNode(long Size, int RepeatCount);
 
 /// <summary>Matches one code point.</summary>
 /// <param name="Parts">Their union is the class; a negated part contributes its complement.</param>

@@ -78,7 +78,7 @@ public sealed record AgentStreamMessage
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false)
 {
-    /// <summary>Whether the agent responds to <see cref="AgentStreamMessage.Ping"/>.</summary>
+    /// <summary>Whether the agent responds to <see cref="AgentStreamMessage.Ping"/>. Servers ping only those.</summary>
     public bool HasPing { get; init; }
 
     /// <summary>Whether the agent has no stream to the other servers, which reach it through this one.</summary>

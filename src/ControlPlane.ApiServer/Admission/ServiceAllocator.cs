@@ -277,7 +277,7 @@ internal sealed class ServiceAllocator
 }
 
 /// <summary>Something that a stored Service holds.</summary>
-internal abstract record ServiceAllocation
+internal closed record ServiceAllocation
 {
     public sealed record ClusterIp(long Address) : ServiceAllocation;
 

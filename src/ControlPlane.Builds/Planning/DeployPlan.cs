@@ -5,7 +5,7 @@ namespace ControlPlane.Builds.Planning;
 /// <summary>Where an app's image comes from, and what runs in it.</summary>
 /// <param name="Processes">Commands by process name, with the default <c>web</c>.</param>
 /// <param name="Flags">What the next deploy remembers, by annotation.</param>
-internal abstract record DeployPlan(SortedDictionary<string, string> Processes, Dictionary<string, string> Flags)
+internal closed record DeployPlan(SortedDictionary<string, string> Processes, Dictionary<string, string> Flags)
 {
     /// <summary>Lines for the user that say what was detected.</summary>
     public List<string> Report { get; init; } = [];

@@ -327,7 +327,7 @@ internal sealed class JobFollower
 
     private bool HasWaited(long? since) => since is { } start && _time.GetElapsedTime(start) >= LogTimeout;
 
-    private abstract record Input;
+    private closed record Input;
 
     private sealed record ObjectChanged(CacheChange Change) : Input;
 

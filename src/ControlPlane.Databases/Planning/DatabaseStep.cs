@@ -5,7 +5,7 @@ using ControlPlane.Api.Kinds.Pods;
 namespace ControlPlane.Databases.Planning;
 
 /// <summary>What to do next. Whoever runs it may stop after any write.</summary>
-internal abstract record DatabaseStep
+internal closed record DatabaseStep
 {
     /// <summary>A line for the user.</summary>
     public string? Note { get; init; }

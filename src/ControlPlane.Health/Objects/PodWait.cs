@@ -13,7 +13,7 @@ internal sealed partial record PodWait(string Cause, bool IsQueued, bool IsTooLa
 {
     public const string Turn = "its queue's turn";
 
-    // Below version level 8, only the message is stored. The first match counts.
+    // Pods that were stored without a cause have only the message. The first match counts.
     private static readonly (string Phrase, WaitCause Cause)[] Phrases =
     [
         ("It fits no node, even an empty one", WaitCause.FitsNoNode),

@@ -6,7 +6,7 @@ namespace ControlPlane.Raft.Messages;
 /// <param name="From">The sender.</param>
 /// <param name="To">The receiver.</param>
 /// <param name="Term">The sender's term. In a pre-vote request or a granted pre-vote, the next term.</param>
-public abstract record Message(ReplicaId From, ReplicaId To, Term Term);
+public closed record Message(ReplicaId From, ReplicaId To, Term Term);
 
 /// <summary>
 /// Checks whether the receiver would vote for the sender. The response is not binding and no term is incremented, so a

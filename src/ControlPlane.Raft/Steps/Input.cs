@@ -6,7 +6,7 @@ using ControlPlane.Raft.Messages;
 namespace ControlPlane.Raft.Steps;
 
 /// <summary>An input to the Raft state machine.</summary>
-public abstract record Input
+public closed record Input
 {
     /// <summary>
     /// Advances the logical clock by one tick. A late tick counts only once. Step pending network messages first.

@@ -1,7 +1,7 @@
 namespace ControlPlane.Raft.Steps;
 
 /// <summary>The outcome of a proposal or a read.</summary>
-public abstract record Response(ulong Context)
+public closed record Response(ulong Context)
 {
     /// <summary>
     /// The proposal was appended to the leader's log. It is committed if and only if the entry applied at

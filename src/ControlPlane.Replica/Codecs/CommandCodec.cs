@@ -195,7 +195,6 @@ internal static class CommandCodec
             Compare.Version => 3,
             Compare.Value => 4,
             Compare.Lease => 5,
-            _ => throw new ArgumentOutOfRangeException(nameof(compare), compare, null),
         });
         writer.Write(compare.Key.Span);
         writer.Write((int)compare.Comparison);

@@ -255,7 +255,7 @@ internal interface IFollowerStatus
     bool TracksDiskIds { get; }
 }
 
-internal abstract record MembershipDecision
+internal closed record MembershipDecision
 {
     /// <param name="Subject">The affected member, as it is after the change.</param>
     public sealed record Change(Configuration Next, Member Subject) : MembershipDecision;

@@ -7,7 +7,7 @@ using ControlPlane.Store.States;
 namespace ControlPlane.Replica.Core;
 
 /// <summary>An input to one iteration of the replica loop.</summary>
-internal abstract record ReplicaInput
+internal closed record ReplicaInput
 {
     /// <summary>
     /// A clock tick. It comes last in a batch, so that messages are processed before time advances and a pause of this

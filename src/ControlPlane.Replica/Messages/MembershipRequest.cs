@@ -3,7 +3,7 @@ using ControlPlane.Raft;
 namespace ControlPlane.Replica.Messages;
 
 /// <summary>A membership change requested by an operator, in the form that members forward to the leader.</summary>
-internal abstract record MembershipRequest
+internal closed record MembershipRequest
 {
     /// <param name="Name">Null if not yet known.</param>
     public sealed record AddLearner(string? Name, string PeerAddress) : MembershipRequest;

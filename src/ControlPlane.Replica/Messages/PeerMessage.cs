@@ -7,7 +7,7 @@ namespace ControlPlane.Replica.Messages;
 /// A peer message: either a Raft message or a request or response of the replica layer. It may be lost, delayed,
 /// duplicated or reordered.
 /// </summary>
-internal abstract record PeerMessage(ReplicaId From, ReplicaId To)
+internal closed record PeerMessage(ReplicaId From, ReplicaId To)
 {
     public sealed record Consensus(Message Message) : PeerMessage(Message.From, Message.To);
 

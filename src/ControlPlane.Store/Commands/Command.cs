@@ -4,7 +4,7 @@ using ControlPlane.Store.Leases;
 namespace ControlPlane.Store.Commands;
 
 /// <summary>A deterministic change to the store, carried by the replicated log.</summary>
-public abstract record Command;
+public closed record Command;
 
 /// <summary>
 /// Runs <paramref name="Success"/> if all comparisons succeed and <paramref name="Failure"/> otherwise, atomically in
@@ -104,7 +104,7 @@ public enum Comparison
 /// <summary>
 /// A condition on one key. A missing key compares as revisions 0, version 0, no lease and an empty value.
 /// </summary>
-public abstract record Compare(ReadOnlyMemory<byte> Key, Comparison Comparison)
+public closed record Compare(ReadOnlyMemory<byte> Key, Comparison Comparison)
 {
     /// <summary>
     /// If set, the condition must hold for every key in [Key, End). An empty range compares as a missing key. An empty
@@ -129,7 +129,7 @@ public abstract record Compare(ReadOnlyMemory<byte> Key, Comparison Comparison)
 }
 
 /// <summary>One operation of a transaction.</summary>
-public abstract record Operation
+public closed record Operation
 {
     public sealed record Put(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, LeaseId Lease) : Operation
     {

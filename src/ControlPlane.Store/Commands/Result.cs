@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace ControlPlane.Store.Commands;
 
 /// <summary>The deterministic result of a <see cref="Command"/>, identical on every member.</summary>
-public abstract record Result;
+public closed record Result;
 
 /// <param name="Succeeded">True if all comparisons succeeded.</param>
 /// <param name="Revision">The store's revision after the transaction. Unchanged if nothing was modified.</param>
@@ -68,7 +68,7 @@ public enum Rejection
     Corrupt,
 }
 
-public abstract record OperationResult
+public closed record OperationResult
 {
     /// <param name="Previous">The record that was replaced, or null.</param>
     public sealed record Put(Record? Previous) : OperationResult;

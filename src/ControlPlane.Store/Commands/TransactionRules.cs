@@ -39,7 +39,6 @@ public static class TransactionRules
             Compare.Version version => (record?.Version ?? 0).CompareTo(version.Target),
             Compare.Value value => (record?.Value ?? default).Span.SequenceCompareTo(value.Target.Span),
             Compare.Lease lease => (record?.Lease ?? LeaseId.None).Value.CompareTo(lease.Target.Value),
-            _ => throw new InvariantViolationException($"no such comparison: {compare.GetType().Name}"),
         };
         return compare.Comparison switch
         {

@@ -136,7 +136,6 @@ public sealed class StoreState
             Compact compact => ApplyCompact(compact),
             SetQuota quota => ApplyQuota(quota),
             SetAlarm alarm => ApplyAlarm(alarm),
-            _ => throw new InvariantViolationException($"no such command: {command.GetType().Name}"),
         };
         _view = null;
         return result;
@@ -382,7 +381,6 @@ public sealed class StoreState
                     Operation.Delete delete => new OperationResult.Delete(Delete(delete)),
                     Operation.Read read => Read(read),
                     Operation.Nested => RunNested(branch.Nested[nested++]),
-                    _ => throw new InvariantViolationException($"no such operation: {operation.GetType().Name}"),
                 });
             }
 

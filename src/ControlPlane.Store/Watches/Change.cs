@@ -10,7 +10,7 @@ namespace ControlPlane.Store.Watches;
 public sealed record Change(Revision Revision, ReadOnlyMemory<byte> Key, Record? Current, Record? Previous);
 
 /// <summary>The result of <see cref="StoreView.ReadChanges"/>.</summary>
-public abstract record ChangesOutcome
+public closed record ChangesOutcome
 {
     /// <summary>
     /// All changes with <c>after &lt; revision ≤ Through</c>, in order and in complete revisions. May be empty.
