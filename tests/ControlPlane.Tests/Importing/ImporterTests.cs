@@ -37,6 +37,17 @@ public sealed class ImporterTests
     }
 
     [Theory]
+    [InlineData("", false)]
+    [InlineData(""", "network": "HOST" """, true)]
+    public void A_Chronos_job_gets_the_network_of_the_host_only_if_it_asks(string network, bool isHost)
+    {
+        var job = $$"""{"name": "a", "command": "x", "container": {"type": "DOCKER", "image": "i"{{network}} } }""";
+        var result = Import(JsonNode.Parse(job)!);
+        Assert.Empty(result.Errors);
+        Assert.Equal(isHost, result.Yaml.Contains("hostNetwork"));
+    }
+
+    [Theory]
     [InlineData("""{"id": "${APP}", "cmd": "x"}""", "has a placeholder")]
     [InlineData("""{"name": "{{job}}", "command": "x"}""", "has a placeholder")]
     [InlineData("""{"id": "a", "container": {"docker": {"image": "r.example/${NAME}"}}}""", "has the invalid image")]
