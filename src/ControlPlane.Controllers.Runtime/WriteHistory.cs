@@ -25,7 +25,7 @@ internal sealed class WriteHistory
     private Triggers _pending, _current;
     private TimeSpan _windowStart, _repeatedAt, _delay;
     private int _patchCount;
-    private bool _isRecreating, _patchesOwnSpec;
+    private bool _isRecreating, _hasPatchedOwnSpec;
     private long _ownRevision, _seenRevision;
     private int? _content;
     private ResourceKey _subject;
@@ -77,7 +77,7 @@ internal sealed class WriteHistory
         {
             var changes = outcome.Changes;
             _ownRevision = outcome.Writes.GetValueOrDefault(item.Resource.Kind, _ownRevision);
-            _patchesOwnSpec |= changes.Contains(new(item.Key, WriteVerb.Patch));
+            _hasPatchedOwnSpec |= changes.Contains(new(item.Key, WriteVerb.Patch));
             if (Loop is null)
             {
                 ExpiresAt = now + QuietTime;
@@ -132,7 +132,7 @@ internal sealed class WriteHistory
             (_current & ~Triggers.Itself) == Triggers.PatchedObject && _patchedOthers.Contains(key);
     }
 
-    // In a fight over the object's own fields, the rival restores a content that was seen before.
+    // In a fight over the object's own fields, the rival undoes each patch, to a content that was seen before.
     private bool IsChangedByUser(ResourceObject item)
     {
         if (item.ResourceVersion == _seenRevision) return false;
@@ -143,7 +143,9 @@ internal sealed class WriteHistory
         if (_knownContents.Count >= SampleSize) _knownContents.Clear();
         var isKnown = !_knownContents.Add(content);
         if (previous is null || content == previous || item.ResourceVersion == _ownRevision) return false;
-        return !(isKnown && _patchesOwnSpec);
+        var isUndone = isKnown && _hasPatchedOwnSpec;
+        _hasPatchedOwnSpec = false;
+        return !isUndone;
     }
 
     private static int HashOf(ResourceObject item)

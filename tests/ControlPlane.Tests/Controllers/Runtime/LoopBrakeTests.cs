@@ -102,6 +102,31 @@ public sealed class LoopBrakeTests
         Assert.Equal(12_000, times.Count);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_toggled_field_is_a_loop_only_if_the_reconciler_writes_it_too(bool isFight)
+    {
+        var job = _api.Create(Job.Resource, Given.Parse(JobJson));
+        var child = _api.Create(ConfigMap.Resource, Given.Parse("{'metadata':{'name':'c'}}"));
+        var brake = new LoopBrake((_, _, _) => { });
+        var isSlowed = false;
+        for (var turn = 0; turn < 100 && !isSlowed; turn++)
+        {
+            job = _api.Patch(job.Key, Given.Parse("{'metadata':{'labels':{'a':'" + (turn % 2) + "'}}}"));
+            brake.OnChange(Key, null);
+            if (!isFight) brake.OnChange(Key, child);
+            isSlowed = brake.Begin(Key, job, turn * Step) is not null;
+
+            // A Deployment annotates itself once, and then only scales its set.
+            var write = new PlanWrite(isFight || turn == 0 ? job.Key : child.Key, WriteVerb.Patch);
+            var outcome = new PlanOutcome.Succeeded(new Dictionary<GroupVersionKind, long>()) { Changes = [write] };
+            brake.End(Key, job, outcome, turn * Step);
+        }
+
+        Assert.Equal(isFight, isSlowed);
+    }
+
     // Reconciles as fast as the brake allows for two minutes, and returns the times of the writes.
     private static List<TimeSpan> Simulate(
         LoopBrake brake, ResourceObject item, Func<int, (ResourceObject? Trigger, PlanWrite Write)> turnOf)
