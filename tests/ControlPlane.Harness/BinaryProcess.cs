@@ -225,6 +225,7 @@ public sealed partial class BinaryProcess : IAsyncDisposable
 
         // Leave the host's /var/lib/kubelet alone.
         start.Environment["CONTROLPLANE_KUBELET_DIR"] = "kubelet";
+        start.Environment["CONTROLPLANE_PRINT_LOGIN"] = "1";
         foreach (var (name, value) in environment ?? new Dictionary<string, string>()) start.Environment[name] = value;
         return start;
     }

@@ -20,10 +20,11 @@ internal sealed record VolumeFile(byte[] Content, UnixFileMode Mode)
 /// </summary>
 internal static class AtomicWriter
 {
+    public const UnixFileMode DirectoryMode = (UnixFileMode)0x1ed;
+
     private const string Data = "..data";
     private const string Temporary = "..data_tmp";
     private const uint UnchangedGroup = uint.MaxValue;
-    private const UnixFileMode DirectoryMode = (UnixFileMode)0x1ed;
 
     /// <summary>Returns a value that changes with every write, or null if nothing has been written.</summary>
     public static string? VersionOf(string volume) => new FileInfo(Path.Combine(volume, Data)).LinkTarget;

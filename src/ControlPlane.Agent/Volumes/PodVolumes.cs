@@ -28,6 +28,8 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
         var path = directory.Volume(volume.Name);
         lock (directory.VolumeLock)
         {
+            // Running containers may have the files that an earlier release wrote to the disk.
+            if (volume.HoldsSecret() && AtomicWriter.VersionOf(path) is null) KeepInMemory(path);
             try
             {
                 AtomicWriter.Write(path, ProjectedFiles.Of(pod, volume, node, sources, tokens), Group);
@@ -86,6 +88,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
             var bind = new BindMount(paths[volume.Name], target, isReadOnly) { Propagation = PropagationOf(mount) };
             if (SubPathOf(mount, variables) is { Length: > 0 } subPath)
             {
+                if (volume.HoldsSecret()) KeepInMemory(directory.SubPaths);
                 bind = !isProjected ? WithSubPath(bind, subPath)
                     : bind with { Source = Snapshot(bind.Source, subPath, directory.SubPath(container.Name, index)) };
             }
@@ -129,6 +132,17 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
         }
 
         return mounts.ConvertAll(one => one.Mount);
+    }
+
+    // If the agent cannot mount, the container does not start.
+    private void KeepInMemory(string path)
+    {
+        if (!canMount) return;
+        lock (directory.VolumeLock)
+        {
+            Tmpfs.Mount(Directory.CreateDirectory(path).FullName, sizeMaxBytes: null);
+            File.SetUnixFileMode(path, AtomicWriter.DirectoryMode);
+        }
     }
 
     private IEnumerable<(VolumeMount Mount, Volume Volume)> MountsOf(Container container)

@@ -55,6 +55,7 @@ public sealed class RootlessTests : IAsyncLifetime
             null, [_binary, .. Dev, "--demo", "--until-complete", "--data", "other", "--user-namespace", "false"]);
         Assert.True(outside.ExitCode == 0 && outside.Output.Contains("Hello from ControlPlane"), $"{outside}");
         Assert.Contains("Note: No images and no volumes", outside.Error);
+        Assert.Contains("A pod fails unless you annotate", outside.Error);
     }
 
     [SlowFact]

@@ -118,8 +118,10 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         }
 
         await UntilAsync("get pods -l app=client --field-selector spec.nodeName=machine-1", "Running");
-        await UntilAsync("get pods -l app=client --field-selector spec.nodeName=machine-2", "Running");
-        await UntilAsync("get events", "its images (tools). This agent cannot run images: it was started without");
+
+        // Its command is not run on the host instead.
+        await UntilAsync("get pods -l app=client --field-selector spec.nodeName=machine-2 -o json",
+            "annotate the pod with controlplane.dev/runtime: process");
     }
 
     [SlowFact]

@@ -14,6 +14,7 @@ internal static class SeccompFilter
     private const uint SyscallOffset = 0, ArchOffset = 4, FirstArgumentOffset = 16;
     private const uint Allow = 0x7fff0000, NotPermitted = 0x50001, NotImplemented = 0x50026;
     private const uint X32SyscallBit = 0x40000000, CloneNewUser = 0x10000000;
+    private const uint KernelCryptoFamily = 38, VirtualMachineFamily = 40;
 
     private static readonly SystemCall[] Denied =
     [
@@ -34,6 +35,12 @@ internal static class SeccompFilter
             new(Return, 0, 0, NotImplemented),
             new(Load, 0, 0, SyscallOffset), .. ReturnIf(IfAnyBit, X32SyscallBit, NotImplemented),
             .. Denied.SelectMany(call => ReturnIf(IfEqual, call.Number, NotPermitted)),
+
+            // As in containerd's profile. AF_VSOCK ignores network namespaces, and AF_ALG has had exploitable flaws.
+            new(IfEqual, 0, 6, SystemCall.Socket.Number), new(Load, 0, 0, FirstArgumentOffset),
+            .. ReturnIf(IfEqual, KernelCryptoFamily, NotPermitted),
+            .. ReturnIf(IfEqual, VirtualMachineFamily, NotPermitted),
+            new(Return, 0, 0, Allow),
         ];
         if (!security.Has("SYS_ADMIN"))
         {

@@ -36,6 +36,7 @@ internal sealed class SystemCall(string name, uint onX64, uint onArm64)
     public static readonly SystemCall FsConfig = new("fsconfig", 431, 431);
     public static readonly SystemCall FsMount = new("fsmount", 432, 432);
     public static readonly SystemCall PivotRoot = new("pivot_root", 155, 41);
+    public static readonly SystemCall Socket = new("socket", 41, 198);
     public static readonly SystemCall Clone = new("clone", 56, 220);
     public static readonly SystemCall Clone3 = new("clone3", 435, 435);
     public static readonly SystemCall Unshare = new("unshare", 272, 97);

@@ -116,7 +116,11 @@ internal sealed class VolumeRefresher(
            from volume in pod.Spec.Volumes.Where(ProjectedFiles.IsProjected).Append(TokenVolumes.Default)
            let path = new PodDirectory(data, actor.Uid).Volume(volume.Name)
            where Directory.Exists(path)
-           select new MountedVolume(pod, volume, path, AtomicWriter.VersionOf(path)),
+           let version = AtomicWriter.VersionOf(path)
+
+           // After a reboot, a Secret's directory is on the disk until a container's start mounts its tmpfs.
+           where version is not null || !volume.HoldsSecret()
+           select new MountedVolume(pod, volume, path, version),
     ];
 
     /// <summary>Rewrites a volume that is out of date, unless it has been written since the round began.</summary>

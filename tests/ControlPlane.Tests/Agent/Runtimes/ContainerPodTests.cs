@@ -10,6 +10,7 @@ using ControlPlane.Agent.Runtimes.Containers;
 using ControlPlane.Agent.Runtimes.Processes;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.RuntimeClasses;
+using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Wire;
 using ControlPlane.Harness.Images;
 using ControlPlane.Tests.Agent.Streams;
@@ -190,6 +191,24 @@ public sealed class ContainerPodTests : IAsyncLifetime
         agent.Api.DeletePod("link", 0);
         await UntilAsync(() => !Directory.Exists(linkDirectory), () => $"{linkDirectory} is removed");
         Assert.DoesNotContain(agent.Data, File.ReadAllText("/proc/mounts"));
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    public async Task A_Secret_is_mounted_from_memory_and_the_hosts_interrupts_are_masked()
+    {
+        await using var agent = await StartAsync();
+        agent.Api.Create(Secret.Resource,
+            Given.Parse("{'metadata':{'name':'login','namespace':'default'},'data':{'key':'eAo='}}"));
+        agent.Api.AddPod("reader", ImagePod("cat /all/key /one /proc/interrupts; stat -f -c %T /all /one",
+            main => main["volumeMounts"] = new JsonArray(Given.Parse("{'name':'v','mountPath':'/all'}"),
+                Given.Parse("{'name':'v','mountPath':'/one','subPath':'key'}")),
+            spec => spec["volumes"] = new JsonArray(Given.Parse("{'name':'v','secret':{'secretName':'login'}}"))));
+
+        await agent.UntilAsync("reader", "Succeeded");
+
+        Assert.Equal("x\nx\ntmpfs\ntmpfs\n", agent.Log("reader"));
+        await UntilAsync(() => !File.ReadAllText("/proc/mounts").Contains($"{agent.Data}/pods"), () => "unmounted");
     }
 
     [Fact(Explicit = true)]
