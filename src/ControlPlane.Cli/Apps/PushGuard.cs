@@ -27,14 +27,16 @@ internal static class PushGuard
         var repository = new GitRepository(push.GitDirectory, push.GitDirectory);
         var isContained = await repository.ContainsAsync(push.Commit, deployed, stop);
         if (isContained == true) return null;
-        if (isContained is null)
-        {
-            return $"this shallow clone does not show whether the push contains {release}; "
-                + "`git fetch --unshallow` allows the check";
-        }
 
         // The deployed setting comes first, because a stale commit may predate it.
         var isEnforced = current.Version.Settings.IsFastForwardOnly ?? pushed.IsFastForwardOnly ?? true;
+        if (isContained is null)
+        {
+            var unknown = $"this shallow clone does not show whether the push contains {release}; "
+                + "`git fetch --unshallow` allows the check";
+            return isEnforced ? throw new UserException($"{unknown}, and `git push --force` skips it") : unknown;
+        }
+
         var problem = $"this push does not contain the commit of {release}";
         if (!isEnforced) return $"{problem}; to reject such pushes, set `fastForwardOnly: true` in {Appfile.FileName}";
         throw new UserException($"{problem}; merge that commit first, or replace it with `git push --force`");

@@ -26,7 +26,8 @@ public sealed class PushGuardTests
     [InlineData("full", "HEAD~2", null, "--force")]
     [InlineData("stale", "HEAD", null, "--force")]
     [InlineData("older", "HEAD~1", null, "--force")]
-    [InlineData("shallow", "HEAD", null, "--unshallow")]
+    [InlineData("shallow", "HEAD", null, "--force")]
+    [InlineData("shallow", "HEAD", false, "--unshallow")]
     [InlineData("stale", "HEAD", true, "--force")]
     [InlineData("stale", "HEAD", false, "fastForwardOnly: true")]
     public async Task A_push_must_contain_the_deployed_commit(
