@@ -30,7 +30,7 @@ internal static class AdmissionPlugins
         new SigningRequestAdmission(pipeline.Authorizer),
         new PodSecurityAdmission(),
         new SecurityLabelAdmission(pipeline.Context.Values),
-        new UnrestrictedBindingWarning(pipeline.Authorizer),
+        new BindingLevelAdmission(pipeline.Authorizer, pipeline.Context.Values),
         new AuditWarnings(() => pipeline.Audit is not null),
         new QueueAssignmentAdmission(pipeline.Authorizer),
         new OfferAdmission(),

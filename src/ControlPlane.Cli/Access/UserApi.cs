@@ -10,6 +10,7 @@ namespace ControlPlane.Cli.Access;
 internal sealed class UserApi(ApiConnection connection)
 {
     public const string PodSecurityLabel = "pod-security.kubernetes.io/enforce";
+    public const string QueueViewer = "controlplane:queue-viewer";
 
     private const string RbacGroup = "rbac.authorization.k8s.io", Rbac = $"/apis/{RbacGroup}/v1";
     private const string Records = $"/api/v1/namespaces/{UserRecords.Namespace}/configmaps";
@@ -30,11 +31,6 @@ internal sealed class UserApi(ApiConnection connection)
     /// <summary>Returns the level that a namespace enforces, or "" if it has none.</summary>
     public async Task<string> PodSecurityLevelAsync(string @namespace, CancellationToken cancellationToken) =>
         (await GetAsync(NamespacePath(@namespace), cancellationToken)).Text("metadata", "labels", PodSecurityLabel);
-
-    public Task EnforceBaselineAsync(string @namespace, CancellationToken cancellationToken) => SendAsync(
-        HttpMethod.Patch, NamespacePath(@namespace),
-        new() { ["metadata"] = new JsonObject { ["labels"] = new JsonObject { [PodSecurityLabel] = "baseline" } } },
-        cancellationToken);
 
     /// <summary>Returns the CA certificates in PEM.</summary>
     public async Task<string> AuthorityAsync(CancellationToken cancellationToken) =>
@@ -59,8 +55,10 @@ internal sealed class UserApi(ApiConnection connection)
         return (response.Text("token"), expires);
     }
 
-    public async Task BindAsync(string user, string role, string? @namespace, CancellationToken cancellationToken)
+    public async Task BindAsync(
+        string user, string role, string? @namespace, CancellationToken cancellationToken, bool isDryRun = false)
     {
+        var query = isDryRun ? "?dryRun=All" : "";
         var binding = new JsonObject
         {
             ["metadata"] = new JsonObject
@@ -74,27 +72,29 @@ internal sealed class UserApi(ApiConnection connection)
         };
         try
         {
-            await SendAsync(HttpMethod.Post, BindingsPath(@namespace), binding, cancellationToken);
+            await SendAsync(HttpMethod.Post, BindingsPath(@namespace) + query, binding, cancellationToken);
         }
         catch (ApiException exists) when (exists.IsAlreadyExists)
         {
-            await SendAsync(HttpMethod.Patch, PathOf(@namespace, binding), binding, cancellationToken);
+            await SendAsync(HttpMethod.Patch, PathOf(@namespace, binding) + query, binding, cancellationToken);
         }
     }
 
     /// <summary>
-    /// Returns the default namespace for a kubeconfig that is written after a role was granted. A grant of <c>view</c>
-    /// or a cluster-wide one does not move it away from a namespace in which the user has another role.
+    /// Returns the default namespace for a user's next kubeconfig. A further role never moves it. Call it before
+    /// granting that role.
     /// </summary>
     /// <param name="earlier">
     /// That of the kubeconfig that is replaced. Bindings alone must not choose it, because any team can bind any user.
     /// </param>
     public async Task<string?> DefaultNamespaceAsync(
-        string user, string role, string? @namespace, string? earlier, CancellationToken cancellationToken) =>
-        earlier is not null && (role == "view" || @namespace is null)
-        && (await BindingsAsync(cancellationToken)).Exists(binding =>
-            NamespaceOf(binding) == earlier && Names(binding, user) && binding.Text("roleRef", "name") != "view")
-            ? earlier : @namespace;
+        string user, string? @namespace, string? earlier, CancellationToken cancellationToken)
+    {
+        if (earlier is null) return @namespace;
+        var hasRoleThere = (await BindingsAsync(cancellationToken)).Exists(binding => Names(binding, user)
+            && (NamespaceOf(binding) ?? earlier) == earlier && binding.Text("roleRef", "name") != QueueViewer);
+        return hasRoleThere ? earlier : @namespace;
+    }
 
     /// <summary>Returns each user's name, creation time and roles.</summary>
     public async Task<List<ListedUser>> ListAsync(CancellationToken cancellationToken)

@@ -69,19 +69,18 @@ internal static class UserCommand
         var @namespace = cluster.HasExplicitNamespace ? cluster.Namespace : null;
         var users = new UserApi(cluster.Connection);
         await users.RequireRoleAsync(roleName, cancellationToken);
-        var level = @namespace is null ? null : await users.PodSecurityLevelAsync(@namespace, cancellationToken);
+        var home = await users.DefaultNamespaceAsync(user, @namespace, DefaultNamespaceOf(path), cancellationToken);
         var authority = await users.AuthorityAsync(cancellationToken);
-        var (token, expires) = await users.IssueTokenAsync(user, duration, cancellationToken);
 
-        // Label before binding, so that the user can never create an unrestricted pod.
-        if (level == "") await users.EnforceBaselineAsync(@namespace!, cancellationToken);
+        // A dry run first, so that a rejected binding leaves no user behind.
+        await users.BindAsync(user, roleName, @namespace, cancellationToken, isDryRun: true);
+        var (token, expires) = await users.IssueTokenAsync(user, duration, cancellationToken);
         await users.BindAsync(user, roleName, @namespace, cancellationToken);
+        var level = @namespace is null ? null : await users.PodSecurityLevelAsync(@namespace, cancellationToken);
 
         // Queues explain why a pod is pending, but a binding in a namespace cannot grant a cluster-scoped kind.
         var getsQueues = @namespace is not null && roleName is "view" or "edit" or "admin";
-        if (getsQueues) await users.BindAsync(user, "controlplane:queue-viewer", null, cancellationToken);
-        var home = await users.DefaultNamespaceAsync(
-            user, roleName, @namespace, DefaultNamespaceOf(path), cancellationToken);
+        if (getsQueues) await users.BindAsync(user, UserApi.QueueViewer, null, cancellationToken);
         var servers = cluster.ServersForKubeConfig;
         Write(path, KubeConfigWriter.ToYaml(
             "controlplane", user, servers, authority, token: token, @namespace: home));
@@ -186,11 +185,9 @@ internal static class UserCommand
 
     private static string DescribePodSecurity(string? @namespace, string? level) => level switch
     {
-        null => "no namespace was labeled: if the role can create pods, it is root on the nodes through any namespace "
-            + $"without {UserApi.PodSecurityLabel}",
-        "" => $"labeled namespace {@namespace} {UserApi.PodSecurityLabel}=baseline: new pods there, also those of "
-            + "existing workloads, cannot be privileged, mount host paths or run as host processes",
-        _ => $"namespace {@namespace} keeps {UserApi.PodSecurityLabel}={level}",
+        null => "a cluster-wide role that can create pods, such as edit, is root on the nodes through kube-system",
+        "" => $"namespace {@namespace} has no Pod Security level",
+        _ => $"pods in namespace {@namespace} must meet the Pod Security level {level}",
     };
 
     private static void Write(string path, string kubeconfig)

@@ -28,9 +28,7 @@ internal sealed class CiCredential(AppSession app, CancellationToken stop)
         var account = new OwnedAccount(_cluster, key, CiIdentity.Label, app.Store.Name, "controlplane-app-credential");
         var authority = await _users.AuthorityAsync(stop);
         var (token, expires, revocation) = await IssueAsync(account, namespaces, lifetime);
-
-        // Nobody has the token yet, so no unrestricted pod can be created before this.
-        foreach (var @namespace in namespaces) await RestrictPodsAsync(@namespace);
+        foreach (var @namespace in namespaces) await ReportLevelAsync(@namespace);
         var servers = _cluster.ServersForKubeConfig;
         var kubeconfig = KubeConfigWriter.ToYaml(
             "controlplane", key.Name, servers, authority, token: token, @namespace: namespaces[0]);
@@ -99,7 +97,7 @@ internal sealed class CiCredential(AppSession app, CancellationToken stop)
         return new(response.Text("token"), response.Text("expires"), revocation);
     }
 
-    private async Task RestrictPodsAsync(string @namespace)
+    private async Task ReportLevelAsync(string @namespace)
     {
         var remedy = $"kubectl label --overwrite namespace {@namespace} {UserApi.PodSecurityLabel}=baseline";
         var risk = $"warning: through a privileged pod in {@namespace}, this credential can be root on the nodes. "
@@ -107,18 +105,12 @@ internal sealed class CiCredential(AppSession app, CancellationToken stop)
         try
         {
             var level = await _users.PodSecurityLevelAsync(@namespace, stop);
-            if (level == "") await _users.EnforceBaselineAsync(@namespace, stop);
-            _notes.WriteLine(level switch
-            {
-                "" => $"Labeled {@namespace} {UserApi.PodSecurityLabel}=baseline: new pods there, also those of "
-                    + "existing workloads, cannot be privileged, mount host paths or run as host processes.",
-                "privileged" => risk,
-                _ => $"Pods in {@namespace} must meet the Pod Security level {level}.",
-            });
+            var isOpen = level is "" or "privileged";
+            _notes.WriteLine(isOpen ? risk : $"Pods in {@namespace} must meet the Pod Security level {level}.");
         }
         catch (ApiException denied) when (denied.Status.Code == 403)
         {
-            _notes.WriteLine(risk);
+            _notes.WriteLine($"Pods in {@namespace} must meet its Pod Security level, which you may not read.");
         }
     }
 

@@ -51,7 +51,7 @@ internal sealed class CheckedObjects(ClusterSettings settings, ILookup<ResourceD
         IResourceClient client, ClusterSettings settings, CancellationToken stop)
     {
         var all = new List<(ResourceDescriptor Kind, ResourceObject Item)>();
-        foreach (var kind in Workloads.Concat(Others))
+        foreach (var kind in Workloads.Concat(Others).Union(BindingLevelMigration.Kinds))
         {
             // The first releases lack some kinds.
             var list = await client.ListAsync(kind, ListQuery.All, stop).OrNullIfNotFound();

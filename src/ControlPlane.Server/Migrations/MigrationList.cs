@@ -13,6 +13,7 @@ internal static class MigrationList
         new("secret-encryption", EncryptSecretsAsync),
         new("conditions", ConditionMigration.RunAsync),
         new("app-defaults", (context, stop) => AppDefaultsMigration.RunAsync(context.Client, stop)),
+        new("binding-levels", BindingLevelMigration.RunAsync),
     ];
 
     /// <summary>Returns the settings with which a cluster has nothing to migrate.</summary>

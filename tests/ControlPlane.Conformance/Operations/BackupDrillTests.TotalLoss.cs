@@ -137,6 +137,9 @@ public sealed partial class BackupDrillTests
         var volumeKey = await RunAsync($"{Read} | base64 -d");
         Assert.StartsWith("AGE-SECRET-KEY-1", volumeKey);
         Assert.DoesNotContain(volumeKey, File.ReadAllText(_scratch["backup.key"]));
+
+        // The database is a host process.
+        await RunAsync("kubectl label namespace default pod-security.kubernetes.io/enforce=privileged");
         await RunAsync("controlplane user add team --role admin -n default");
         await FailsAsync($"{Read} --kubeconfig team.kubeconfig", "forbidden");
         await FailsAsync($"{Read} --as system:node:worker-2 --as-group system:nodes", "forbidden");

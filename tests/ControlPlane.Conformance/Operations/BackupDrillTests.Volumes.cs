@@ -136,6 +136,9 @@ public sealed partial class BackupDrillTests
         await FailsAsync($"{Red} --backup default/before-upgrade", "volumebackups/data");
         await FailsAsync($"{Red} --size 1Gi --file volumes/a/b/c", "volumebackups/data");
         await FailsAsync(Red.Replace("restore", "move"), "forbidden");
+
+        // The database is a host process.
+        await RunAsync("kubectl label namespace default pod-security.kubernetes.io/enforce=privileged");
         await RunAsync("kubectl create rolebinding writer --clusterrole edit --user red");
         await RunAsync($"{Red} --backup default/before-upgrade; controlplane volume backup a -n red");
         await FailsAsync("controlplane volume restore b --backup before-upgrade --size 1Mi", "raise --size");

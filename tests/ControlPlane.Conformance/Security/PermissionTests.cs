@@ -34,6 +34,8 @@ public sealed class PermissionTests(DevServer server) : IClassFixture<DevServer>
     {
         var kubectl = await KubectlAsync();
         await kubectl.OkAsync("create", "rolebinding", "bob", "--clusterrole=admin", "--user=bob");
+        Assert.Contains("violates PodSecurity", await kubectl.RejectedAsync(
+            "", "run", "root", "--image=none", "--privileged", "--dry-run=server", "--as=bob"));
         string[] canI = ["auth", "can-i", "list", "runtimeclasses", "--as", "bob"];
         Assert.Equal("no\n", (await kubectl.RunAsync(canI)).Output);
         await kubectl.OkWithInputAsync("""

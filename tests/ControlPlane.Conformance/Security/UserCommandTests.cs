@@ -5,10 +5,10 @@ namespace ControlPlane.Conformance.Security;
 public sealed class UserCommandTests(DevServer server) : IClassFixture<DevServer>
 {
     [SlowFact]
-    public async Task A_user_can_list_queues_and_keeps_the_namespace_that_they_may_edit()
+    public async Task A_user_can_list_queues_and_keeps_the_default_namespace_with_a_further_role()
     {
         await RunAsync(server.KubeConfig, "user", "add", "ann", "--role", "edit", "-n", "default");
-        await RunAsync(server.KubeConfig, "user", "add", "ann", "--role", "view", "-n", "kube-public");
+        await RunAsync(server.KubeConfig, "user", "add", "ann", "--role", "edit", "-n", "kube-public");
         var own = server.Scratch["ann.kubeconfig"];
         Assert.Contains("namespace: default", (await File.ReadAllTextAsync(own)).Replace("\"", ""));
         Assert.NotNull(JsonNode.Parse(await RunAsync(own, "get", "queues", "-o", "json")).At("items"));
