@@ -2,6 +2,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -17,6 +18,7 @@ using ControlPlane.Controllers.DaemonSets;
 using ControlPlane.Controllers.Deployments;
 using ControlPlane.Controllers.EphemeralVolumes;
 using ControlPlane.Controllers.Frameworks;
+using ControlPlane.Controllers.Ingresses;
 using ControlPlane.Controllers.Jobs;
 using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Controllers.ReplicaSets;
@@ -44,6 +46,7 @@ internal static class BuiltInReconcilers
             Of<Deployment, DeploymentReconciler>(),
             Of<Pod, EphemeralVolumeReconciler>(),
             Of<Pod, TaskRelease>(),
+            Of<IngressView, AppGuardReconciler>(),
             Of<Job, JobReconciler>(),
             Of<Pod, OrphanRelease>(),
             Of<PersistentVolumeClaim, ClaimBinder>(),

@@ -22,9 +22,9 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
     public override void Mutate(AdmissionRequest request)
     {
         var annotations = request.Object.Object("metadata", "annotations");
-        if (annotations.TextOrNull(IngressPolicy.RequireAnnotation) is null) return;
+        if (annotations.TextOrNull(IngressPolicy.RequireAnnotation) is not { } required) return;
         annotations!.Remove(IngressPolicy.RequireAnnotation);
-        if (ObstacleOf(request) is not { } obstacle) return;
+        if (ObstacleOf(request, required == IngressPolicy.RequiresGuard) is not { } obstacle) return;
         throw ApiErrors.Forbidden(IngressView.Resource, request.Name, obstacle);
     }
 
@@ -37,13 +37,21 @@ internal sealed class IngressPolicyAdmission(PipelineContext context) : Admissio
         foreach (var warning in denials.Concat(others).Take(WarningsMax)) request.Warnings.Add(warning);
     }
 
-    private string? ObstacleOf(AdmissionRequest request)
+    private string? ObstacleOf(AdmissionRequest request, bool needsGuard)
     {
         if (ServedPolicyOf(request) is null)
         {
             return "the built-in ingress does not serve it; use the annotations of its own controller";
         }
 
+        if (needsGuard && new NodeFeatureWarnings(request.View, request.Warnings).AreAllRootless())
+        {
+            return "no agent runs as root, so the app's own port would stay open to the host's network; run "
+                + "`sudo controlplane dev`";
+        }
+
+        // The proxies start with the cluster's first Ingress, and then apply its rules.
+        if (needsGuard && request.Target.CreatesObject) return null;
         var hasProxy = All<Lease>(request, BuiltInIngress.Namespace)
             .Any(lease => BuiltInIngress.IsProxyObject(lease.Metadata.Namespace, lease.Metadata.Name));
         return hasProxy ? null : "no ingress proxy runs yet; see the events of the Ingress";

@@ -8,18 +8,20 @@ using ControlPlane.Api.Schemas;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
 
 namespace ControlPlane.Apps.Operations;
 
 /// <summary>
 /// Sets the password, allowlist, redirects and maintenance page of an app. They are annotations of its Ingress and not
-/// part of a release, so no deploy, rollback or promotion changes them (ADR 210).
+/// part of a release, so no deploy, rollback or promotion changes them (ADR 210). An app without an Ingress has
+/// <see cref="SavedAccessRules"/>.
 /// </summary>
 internal static class AppAccessRules
 {
-    private const string AuthType = IngressPolicy.Nginx + "auth-type", AuthSecret = IngressPolicy.Nginx + "auth-secret";
+    private const string AuthType = SavedAccessRules.AuthType, AuthSecret = SavedAccessRules.AuthSecret;
     private const string AuthFormat = IngressPolicy.Nginx + "auth-secret-type";
-    private const string Allowlist = IngressPolicy.Nginx + "whitelist-source-range";
+    private const string Allowlist = SavedAccessRules.AllowlistAnnotation;
     private const string AllowlistAlias = IngressPolicy.Nginx + "allowlist-source-range";
 
     // The values of IngressPolicy.RequireAnnotation.
@@ -36,7 +38,7 @@ internal static class AppAccessRules
 
     public static async Task ShowAsync(AppSession app, bool isJson, CancellationToken stop)
     {
-        var policy = IngressPolicy.Of((await AppDomains.IngressAsync(app.Store, stop)).As<IngressView>());
+        var policy = await PolicyOfAsync(app.Store, stop);
         var ranges = (policy.Allowlist ?? []).Select(one => $"{one.Address.ToText()}/{one.PrefixLength}").ToList();
         var redirects = policy.Routing?.HostRedirects?.Select(pair => $"{pair.Key}={pair.Value}").ToList() ?? [];
         var output = app.Terminal.Out;
@@ -75,15 +77,14 @@ internal static class AppAccessRules
         }
 
         var store = app.Store;
-        await RequireAsync(store, Access, stop);
-        var line = Encoding.UTF8.GetBytes($"{user}:{Bcrypt.Hash(password)}\n");
-        await store.WriteAsync(store.KeyOf(Secret.Resource, SecretOf(store)), existing =>
+        var passwords = Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{Bcrypt.Hash(password)}\n"));
+        await RequireGuardAsync(store, stop);
+        if (!await TrySaveAsync(store, saved => saved with { Passwords = passwords }, stop))
         {
-            var secret = existing ?? store.NewObject("v1", "Secret", SecretOf(store));
-            secret.ObjectOrNew("data")[PasswordFile.Key] = Convert.ToBase64String(line);
-            return secret;
-        }, stop);
-        await AnnotateAsync(store, [(AuthType, "basic"), (AuthSecret, SecretOf(store)), (AuthFormat, null)], stop);
+            await SavedAccessRules.WritePasswordsAsync(store, passwords, stop);
+            await AnnotateAsync(store, [(AuthType, "basic"), (AuthSecret, SecretOf(store)), (AuthFormat, null)], stop);
+        }
+
         app.Terminal.Out.WriteLine($"{store.Name} asks for a password. Login: {user}");
         if (given is null) app.Terminal.WriteSecret([$"Password: {password}"]);
     }
@@ -91,7 +92,11 @@ internal static class AppAccessRules
     public static async Task RemovePasswordAsync(AppSession app, CancellationToken stop)
     {
         var store = app.Store;
-        await AnnotateAsync(store, [(AuthType, null), (AuthSecret, null), (AuthFormat, null)], stop);
+        if (!await TrySaveAsync(store, saved => saved with { Passwords = null }, stop))
+        {
+            await AnnotateAsync(store, [(AuthType, null), (AuthSecret, null), (AuthFormat, null)], stop);
+        }
+
         var key = store.KeyOf(Secret.Resource, SecretOf(store));
         if (await store.FindOwnAsync(key, stop) is not null) await store.DeleteAsync(key, stop);
         app.Terminal.Out.WriteLine($"{store.Name} asks for no password");
@@ -105,14 +110,23 @@ internal static class AppAccessRules
             throw new InputException($"\"{invalid}\" is not an IP address, or a CIDR such as 203.0.113.0/24");
         }
 
-        await RequireAsync(app.Store, Access, stop);
-        await AnnotateAsync(app.Store, [(Allowlist, string.Join(',', ranges)), (AllowlistAlias, null)], stop);
+        var allowlist = string.Join(',', ranges);
+        await RequireGuardAsync(app.Store, stop);
+        if (!await TrySaveAsync(app.Store, saved => saved with { Allowlist = allowlist }, stop))
+        {
+            await AnnotateAsync(app.Store, [(Allowlist, allowlist), (AllowlistAlias, null)], stop);
+        }
+
         app.Terminal.Out.WriteLine($"The allowlist of {app.Store.Name} is {string.Join(", ", ranges)}");
     }
 
     public static async Task RemoveAllowlistAsync(AppSession app, CancellationToken stop)
     {
-        await AnnotateAsync(app.Store, [(Allowlist, null), (AllowlistAlias, null)], stop);
+        if (!await TrySaveAsync(app.Store, saved => saved with { Allowlist = null }, stop))
+        {
+            await AnnotateAsync(app.Store, [(Allowlist, null), (AllowlistAlias, null)], stop);
+        }
+
         app.Terminal.Out.WriteLine($"{app.Store.Name} has no allowlist");
     }
 
@@ -166,7 +180,46 @@ internal static class AppAccessRules
         app.Terminal.Out.WriteLine($"{from} is no longer redirected");
     }
 
-    private static string SecretOf(AppStore store) => $"{store.Name}.password";
+    private static string SecretOf(AppStore store) => SavedAccessRules.PasswordSecretOf(store);
+
+    private static async Task<bool> HasIngressAsync(AppStore store, CancellationToken stop) =>
+        await store.FindOwnAsync(store.KeyOf(IngressView.Resource), stop) is not null;
+
+    private static async Task<IngressPolicy> PolicyOfAsync(AppStore store, CancellationToken stop)
+    {
+        var saved = await HasIngressAsync(store, stop) ? null : await SavedAccessRules.ReadAsync(store, stop);
+        if (saved is not { IsEmpty: false })
+        {
+            return IngressPolicy.Of((await AppDomains.IngressAsync(store, stop)).As<IngressView>());
+        }
+
+        return new()
+        {
+            BasicAuth = saved.Passwords is null ? null : new BasicAuthRule(SecretOf(store), false, ""),
+            Allowlist = saved.Allowlist?.Split(',').Select(IngressPolicy.RangeOf).OfType<NetworkRange>().ToArray(),
+        };
+    }
+
+    /// <summary>Changes the saved rules, and returns whether that suffices, because the app has no Ingress.</summary>
+    private static async Task<bool> TrySaveAsync(
+        AppStore store, Func<SavedAccessRules, SavedAccessRules> change, CancellationToken stop)
+    {
+        // Saved rules stay current beside an Ingress, which is deleted if its first deploy is reverted.
+        var saved = await SavedAccessRules.ReadAsync(store, stop);
+        if (!saved.IsEmpty || !await HasIngressAsync(store, stop)) await change(saved).SaveAsync(store, stop);
+        return !await HasIngressAsync(store, stop);
+    }
+
+    /// <summary>Has the server confirm that a rule would also guard the app's Service. Changes nothing.</summary>
+    private static Task RequireGuardAsync(AppStore store, CancellationToken stop) =>
+        store.WriteAsync(store.KeyOf(IngressView.Resource), existing =>
+        {
+            var app = new AppVersion(store.Name, store.Namespace, "", new Dictionary<string, string>(), 0);
+            var ingress = existing ?? app.IngressOf(null);
+            var annotations = ingress.Metadata().ObjectOrNew("annotations");
+            annotations[IngressPolicy.RequireAnnotation] = IngressPolicy.RequiresGuard;
+            return ingress;
+        }, stop, isDryRun: true);
 
     private static bool IsFrom(string pair, string host) => pair.Split('=')[0] == host;
 

@@ -26,6 +26,7 @@ internal static partial class AppChanges
     public static async Task ConfigureAsync(
         AppSession app, (string Name, string? Value)[] changes, CancellationToken stop)
     {
+        app.NameTarget();
         var release = await ConfigureAsync(await app.ReleaserAsync(stop), changes, stop);
         var name = app.Store.Name;
         app.Terminal.Error.WriteLines(BuiltInConfig.WarningsOf(release?.Version));
@@ -59,7 +60,17 @@ internal static partial class AppChanges
         {
             var version = await store.RunningAsync(stop);
             var config = await ChangedAsync();
-            return new(BuiltInConfig.Mark(version, await store.ConfigAsync(null, stop), config), config, description);
+            var snapshot = version.Settings.Build.Config.Count == 0 ? null : version.ConfigSecret;
+            var released = await store.ConfigAsync(snapshot, stop);
+            var unbuilt = BuiltInConfig.ChangedIn(version, released, config).Intersect(changes.Select(one => one.Name));
+            if (string.Join(", ", unbuilt) is not [_, ..] builtIn)
+            {
+                return new(BuiltInConfig.Mark(version, released, config), config, description);
+            }
+
+            await releaser.SaveConfigAsync(config, stop);
+            throw new UserException("the config is saved, but not released, because the image was built with an "
+                + $"earlier value of {builtIn}; to build and release it, run `controlplane deploy`");
         }, stop);
 
         async Task<JsonObject> ChangedAsync()
@@ -143,6 +154,7 @@ internal static partial class AppChanges
 
         // The target gets its own copy, which must outlast the source's releases.
         var image = await target.CopyImageAsync(source.Version, null, stop);
+        target.NameTarget();
         var release = await (await target.ReleaserAsync(stop)).ReleaseAsync(async () =>
         {
             var current = (await target.Store.ReleasesAsync(stop)).LastOrDefault()?.Version ?? await FirstAsync();
@@ -184,6 +196,11 @@ internal static partial class AppChanges
         var context = await app.ContextAsync(stop);
         var held = await new AppReleaser(context).LockAsync(stop);
         await held.PauseDatabaseControllerAsync(stop);
+        if (await SavedAccessRules.SaveCurrentAsync(store, stop))
+        {
+            app.Terminal.Out.WriteLine($"Keeping the password or allowlist for the next deploy of {store.Name}");
+        }
+
         var keys = await store.ServiceKeysAsync(stop);
         foreach (var resource in (ResourceDescriptor[])[IngressView.Resource, Service.Resource, Deployment.Resource,
             Job.Resource, Pod.Resource, PersistentVolumeClaim.Resource, Secret.Resource, ConfigMap.Resource])

@@ -40,6 +40,7 @@ internal static class AppDomains
     {
         var store = app.Store;
         await store.CurrentAsync(stop);
+        app.NameTarget();
         var release = await (await app.ReleaserAsync(stop)).ReleaseAsync(async () =>
         {
             var version = await store.RunningAsync(stop) with { Hosts = change(await HostsAsync(store, stop)) };

@@ -22,11 +22,11 @@ internal sealed class AppReleaser(ReleaseContext context)
 
     public AppStore Store => context.Store;
 
-    /// <summary>Releases the image, processes, settings and config of an earlier release again.</summary>
+    /// <summary>Releases the image, processes and settings of an earlier release again.</summary>
     /// <param name="number">Null for the release before the current one.</param>
-    /// <param name="keepsConfig">Whether the current config stays.</param>
-    public Task<AppRelease> RollBackAsync(int? number, CancellationToken stop, bool keepsConfig = false) =>
-        ReleaseAsync(() => PrepareRollbackAsync(number, keepsConfig, stop), stop);
+    /// <param name="keepsConfig">Whether the current config stays. By default it does if the image changes.</param>
+    public Task<AppRelease> RollBackAsync(int? number, CancellationToken stop, bool? keepsConfig = null) =>
+        ReleaseAsync(() => new AppRollback(context).PrepareAsync(number, keepsConfig, stop), stop);
 
     /// <param name="prepare">Called with the lock held, so that it sees the result of a concurrent release.</param>
     public async Task<AppRelease> ReleaseAsync(Func<Task<ReleaseRequest>> prepare, CancellationToken stop) =>
@@ -183,36 +183,6 @@ internal sealed class AppReleaser(ReleaseContext context)
 
             return null;
         }
-    }
-
-    private async Task<ReleaseRequest> PrepareRollbackAsync(int? number, bool keepsConfig, CancellationToken stop)
-    {
-        var wanted = number ?? (await Store.CurrentAsync(stop)).Number - 1;
-        if (number is null && wanted == 0) throw new UserException($"{Store.Name} has no release before v1");
-        var target = await Store.ReleaseAsync(wanted, stop);
-        var present = await Store.ConfigAsync(null, stop);
-
-        // Whoever keeps the config may have deleted the earlier one, so it is read only if it matters.
-        var needsEarlier = !keepsConfig || target.Version.Settings.Build.Config.Count > 0;
-        var earlier = needsEarlier ? await Store.ConfigAsync(target.Version.ConfigSecret, stop) : present;
-        var config = keepsConfig ? present : earlier;
-        var version = BuiltInConfig.Mark(target.Version, earlier, config);
-
-        // The release process is skipped, because what a later one did to the data is never undone.
-        var request = new ReleaseRequest(version, config, $"Roll back to v{wanted}", Migrates: false);
-        var current = await Store.CurrentAsync(stop);
-        request = DatabaseCarryOver.ForRollback(request, current.Version, present);
-
-        // A variable may have been replaced or removed because its value had leaked.
-        var restored = request.Config.Where(pair => pair.Value.Text() != present.TextOrNull(pair.Key));
-        if (restored.Select(pair => pair.Key).Order(StringComparer.Ordinal).ToList() is [_, ..] names)
-        {
-            context.Error.WriteLine($"warning: this brings back the earlier value of {string.Join(", ", names)}; "
-                + "`controlplane app rollback --keep-config` keeps the current config");
-        }
-
-        context.Error.WriteLines(BuiltInConfig.WarningsOf(version));
-        return request;
     }
 
     // Before the rollout, which would create an empty Secret and leave that behind if it is reverted.

@@ -75,7 +75,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
         {
             // Create these early, so that the proxy starts meanwhile. An existing host changes only on success.
             await CreateAsync(Service.Resource, App.ServiceOf(null), stop);
-            await CreateAsync(IngressView.Resource, App.IngressOf(null), stop);
+            await CreateIngressAsync(stop);
         }
 
         await RollOutAsync([.. App.LongRunning], App.DeploymentOf, stop);
@@ -250,6 +250,14 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
             if (!_written.ContainsKey(key)) _original[key] = old;
             return held.WithUndo(change(old?.DeepClone().AsObject()), _original[key], release.ObjectName);
         }, stop);
+    }
+
+    private async Task CreateIngressAsync(CancellationToken stop)
+    {
+        if (await Store.FindOwnAsync(Store.KeyOf(IngressView.Resource), stop) is not null) return;
+        var rules = await SavedAccessRules.ReadAsync(Store, stop);
+        await CreateAsync(IngressView.Resource, await rules.ApplyAsync(Store, App.IngressOf(null), stop), stop);
+        if (!rules.IsEmpty) context.Out.WriteLine("Applied the saved password or allowlist");
     }
 
     private async Task CreateAsync(ResourceDescriptor resource, JsonObject document, CancellationToken stop)

@@ -9,11 +9,15 @@ internal static class BuiltInConfig
     /// <summary>Returns the version for a release that changes only the config.</summary>
     public static AppVersion Mark(AppVersion version, JsonObject before, JsonObject after)
     {
-        var changed = version.Settings.Build.Config.Where(name => before.TextOrNull(name) != after.TextOrNull(name));
-        var names = string.Join(',', NamesIn(version).Union(changed));
+        var names = string.Join(',', NamesIn(version).Union(ChangedIn(version, before, after)));
         if (names == "" || !version.Flags.ContainsKey(DeployFlags.Base)) return version;
         return version with { Flags = new Dictionary<string, string>(version.Flags) { [DeployFlags.Unbuilt] = names } };
     }
+
+    /// <summary>Returns the variables whose change needs a build.</summary>
+    public static IEnumerable<string> ChangedIn(AppVersion version, JsonObject before, JsonObject after) =>
+        !version.Flags.ContainsKey(DeployFlags.Base) ? []
+            : version.Settings.Build.Config.Where(name => before.TextOrNull(name) != after.TextOrNull(name));
 
     public static IEnumerable<string> WarningsOf(AppVersion? version) => NamesIn(version).Select(name =>
         $"warning: the image was built with an earlier value of {name}; to build it again, run `controlplane deploy`");

@@ -16,6 +16,9 @@ internal sealed record AppSession(Cluster Cluster, AppStore Store, Terminal Term
     /// <summary>The value of <c>--registries</c>, if the command has that flag.</summary>
     public string? Registries { get; init; }
 
+    /// <summary>Prints the first line of a command that makes a release, so that a wrong namespace is seen.</summary>
+    public void NameTarget() => Terminal.Out.WriteLine($"App {Store.Name} in namespace {Store.Namespace}");
+
     public async Task<AppReleaser> ReleaserAsync(CancellationToken stop) => new(await ContextAsync(stop));
 
     public async Task<ReleaseContext> ContextAsync(CancellationToken stop)

@@ -47,7 +47,7 @@ internal sealed record AppSettings(JsonObject Document)
 
     public IReadOnlyList<string> Hosts => Document.Texts("hosts");
 
-    /// <summary>Patterns of the files that go into the image although they look like secrets.</summary>
+    /// <summary>Patterns of files that are deployed although Git ignores them or they look like secrets.</summary>
     public IReadOnlyList<string> Include => Document.Texts("include");
 
     /// <summary>Whether a push must contain the deployed commit. Null if it is not set.</summary>

@@ -15,6 +15,9 @@ internal static class DeployFlags
     /// <summary>The variables of <c>build.config</c> that have changed since the build, separated by commas.</summary>
     public const string Unbuilt = AppVersion.FlagAnnotationPrefix + "unbuilt";
 
+    /// <summary>Marks a deploy that has left out keys, dumps and what Git ignores. Absent before 0.8.</summary>
+    public const string OmitsIgnored = AppVersion.FlagAnnotationPrefix + "omits-ignored";
+
     /// <summary>Returns the target's flags, with those that describe the source's image.</summary>
     public static Dictionary<string, string> ForPromotion(AppVersion source, AppVersion target)
     {
@@ -24,5 +27,5 @@ internal static class DeployFlags
     }
 
     private static bool DescribesImage(string flag) =>
-        flag is Commit or Base or Dependencies or Unbuilt or AppVersion.JvmFlag;
+        flag is Commit or Base or Dependencies or Unbuilt or OmitsIgnored or AppVersion.JvmFlag;
 }

@@ -1,12 +1,13 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Settings;
+using ControlPlane.Apps.Versions;
 using ControlPlane.Builds.Planning;
 using ControlPlane.Builds.Recipes;
 
 namespace ControlPlane.Builds.Sources;
 
-/// <summary>The deployed files: those of <see cref="AppFiles"/>, without secrets.</summary>
+/// <summary>The deployed files: those of <see cref="AppFiles"/>, without secrets and what Git ignores.</summary>
 /// <param name="Paths">Sorted and relative, each after its parent.</param>
 /// <param name="Warnings">What the user may not expect of this selection.</param>
 internal sealed partial record FileSelection(List<string> Paths, List<string> Warnings)
@@ -17,6 +18,9 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
     private const int NamesMax = 8;
     private const string MoveOut = "move them out of the project";
     private const string OrInclude = $"or list them under include in {Appfile.FileName}";
+
+    // The omitted files and directories that a release before 0.8 would have in its image.
+    private readonly SortedSet<string> _onceDeployed = new(StringComparer.Ordinal);
 
     /// <exception cref="UserException">A file is only a pointer of Git LFS.</exception>
     public static async Task<FileSelection> SelectAsync(DeployRequest request, CancellationToken stop)
@@ -34,17 +38,16 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
         var wanted = files.Paths.Where(isIncluded).SelectMany(path => ParentsOf(path).Append(path)).ToHashSet();
 
         // These go first, because the user may be unable to read them.
-        if (isIgnored is not null) files.RemoveSecrets(root, isIgnored, wanted);
         if (request.OmitsGenerated) files.RemoveGenerated(root, isIgnored, wanted);
+        if (isIgnored is not null) files.RemoveIgnored(root, isIgnored, wanted);
         var kinds = files.Paths.Where(path => !IsInstalled(path) && !isIncluded(path))
             .ToLookup(path => FileContent.KindOf(new FileInfo(Path.Combine(root, path))));
         files.Remove("as credentials, keys or dumps from controlplane", kinds[FileContentKind.OwnSecret]);
         RejectPointers([.. kinds[FileContentKind.LfsPointer]]);
-        files.HandleSensitive(root, definition, [.. kinds[FileContentKind.Sensitive]]);
+        files.RemoveSensitive(root, definition, [.. kinds[FileContentKind.Sensitive]]);
         files.Warn("these scripts have CRLF line endings, with which Linux fails to run them",
             kinds[FileContentKind.CrlfScript].Where(path => !Project.IsInDependency(path)),
             "save them with LF, and add `* text=auto eol=lf` to .gitattributes");
-        if (isIgnored is not null) files.WarnOfIgnored(root, isIgnored, wanted);
         files.Warn("links that lead out of the directory have no target in the image",
             files.Paths.Where(path => !Project.IsInDependency(path) && LeadsOutside(root, path)),
             "copy their targets instead");
@@ -54,6 +57,24 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
     /// <summary>Returns a test of whether the setting <c>include</c> lists a path.</summary>
     public static Func<string, bool> IncludedBy(AppSettings settings) =>
         new DockerIgnore(settings.Include.Select(glob => ($"{Appfile.FileName}: include", glob))).Excludes;
+
+    /// <summary>Stops the deploy of an app whose running release may need files that are now left out.</summary>
+    /// <param name="current">The running release, or null.</param>
+    /// <exception cref="UserException">It predates this rule, and <c>include</c> leaves a file open.</exception>
+    public void RequireDecision(AppVersion? current, AppSettings settings)
+    {
+        if (current is null || current.Flags.ContainsKey(DeployFlags.OmitsIgnored)) return;
+        var dropped = settings.Include.Where(glob => glob is ['!', _, ..]);
+        Func<string, bool> isDropped = new DockerIgnore(dropped.Select(glob => (Appfile.FileName, glob[1..]))).Excludes;
+        if (_onceDeployed.Where(path => !isDropped(path)).ToList() is not [_, ..] open) return;
+        throw new UserException(
+            $"the running release may have {Names(open)}, which a deploy now leaves out, as keys, dumps or files "
+                + $"that Git ignores; choose for each in {Appfile.FileName}",
+            $"To keep them: {LineWith(open)}", $"To drop them: {LineWith(open.Select(path => $"!{path}"))}");
+
+        string LineWith(IEnumerable<string> globs) => "include: ["
+            + string.Join(", ", settings.Include.Concat(globs).Select(glob => $"'{glob.Replace("'", "''")}'")) + "]";
+    }
 
     // Packages have many files, and keys for their own tests.
     private static bool IsInstalled(string path) => path.Contains("node_modules/") || path.Contains("site-packages/");
@@ -65,16 +86,15 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
             + "`git lfs pull`, or list what the app does not need in .dockerignore");
     }
 
-    private void HandleSensitive(string root, AppDefinition definition, List<string> sensitive)
+    private void RemoveSensitive(string root, AppDefinition definition, List<string> sensitive)
     {
         if (sensitive.Count == 0) return;
         var web = definition.Processes.GetValueOrDefault(Procfile.Web);
         var prefixes = ServedFiles.PrefixesOf(new Project(root, [.. Paths]), web);
         var served = sensitive.FindAll(path => prefixes.Any(one => path.StartsWith(one, StringComparison.Ordinal)));
-        Remove("as keys, dumps or env files that the site would serve", served);
-        Warn("these keys, dumps or env files go into the image",
-            sensitive.Except(served).Where(path => !Project.IsInDependency(path)),
-            $"add them to .dockerignore, {OrInclude}");
+        var others = sensitive.Except(served).Where(path => !Project.IsInDependency(path)).ToList();
+        Remove("as keys, dumps or env files", [.. served, .. others]);
+        _onceDeployed.UnionWith(others);
     }
 
     private void Remove(string reason, IEnumerable<string> paths)
@@ -84,16 +104,20 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
         Warn($"left out of the image, {reason}", removed.Order(StringComparer.Ordinal), $"{MoveOut}, {OrInclude}");
     }
 
-    private void RemoveSecrets(string root, Func<string, bool> isIgnored, HashSet<string> wanted)
+    private void RemoveIgnored(string root, Func<string, bool> isIgnored, HashSet<string> wanted)
     {
+        // An enclosing repository may ignore the whole directory. Then only the name can show a secret.
         var project = new Project(root, [.. Paths]);
-        var secrets = Paths.Where(path => IsSecret(project, path) && isIgnored(path)).ToHashSet();
-        secrets.UnionWith(Paths.FindAll(path => ParentsOf(path).Any(secrets.Contains)));
-        secrets.ExceptWith(wanted);
-        Paths.RemoveAll(secrets.Contains);
-        Warn("left out of the image, as secrets that Git ignores",
-            secrets.Where(path => !ParentsOf(path).Any(secrets.Contains)).Order(StringComparer.Ordinal),
-            $"use `controlplane app config set`, {OrInclude}");
+        var isWhole = Paths.TrueForAll(path => isIgnored(path));
+        var ignored = Paths.Where(path => isIgnored(path) && (!isWhole || IsSecret(project, path))).ToHashSet();
+        ignored.UnionWith(Paths.FindAll(path => ParentsOf(path).Any(ignored.Contains)));
+        ignored.ExceptWith(wanted);
+        Paths.RemoveAll(ignored.Contains);
+        var outermost = ignored.Where(path => !ParentsOf(path).Any(ignored.Contains) && !Cache().IsMatch(path))
+            .Order(StringComparer.Ordinal).ToList();
+        Warn("left out of the image, as Git ignores", outermost,
+            $"for secrets use `controlplane app config set`, {OrInclude}");
+        _onceDeployed.UnionWith(outermost.Where(path => !IsSecret(project, path)));
     }
 
     private void RemoveGenerated(string root, Func<string, bool>? isIgnored, HashSet<string> wanted)
@@ -122,14 +146,8 @@ internal sealed partial record FileSelection(List<string> Paths, List<string> Wa
     [GeneratedRegex(@"(^|/)(\.[^/]*|__pycache__|node_modules|[^/]*\.(egg-info|pyc))\z")]
     private static partial Regex ToolOutput();
 
-    private void WarnOfIgnored(string root, Func<string, bool> isIgnored, HashSet<string> wanted)
-    {
-        // Git also lists a directory whose files are all ignored, and none of them may be left.
-        var files = Paths.Where(path => !wanted.Contains(path) && !Directory.Exists(Path.Combine(root, path)));
-        Warn("Git ignores these, but they go into the image",
-            files.Select(path => ParentsOf(path).Append(path).FirstOrDefault(isIgnored)).OfType<string>().Distinct(),
-            "list them in .dockerignore to leave them out");
-    }
+    [GeneratedRegex(@"(^|/)(\.(DS_Store|idea|vscode|\w+_cache)|__pycache__|[^/]*\.pyc)\z")]
+    private static partial Regex Cache();
 
     private void Warn(string problem, IEnumerable<string> paths, string remedy)
     {

@@ -9,21 +9,21 @@ namespace ControlPlane.Builds.Sources;
 internal static partial class ServedSources
 {
     // With the copies that editors and people leave beside a page. Also valid for grep -E.
-    private const string ServerPagePattern = @"\.(php[0-9]?|pht(ml)?|phar|aspx?|as[achm]x|(cs|vb)html|jsp[fx]?|cf[cm])"
-        + "([~#._0-9-]|bak|backup|copy|old|orig|save|sw[op]|tmp)*$";
+    private const string SourcePattern = @"\.(php[0-9]?|pht(ml)?|phar|aspx?|as[achm]x|(cs|vb)html|jsp[fx]?|cf[cm]"
+        + "|py|rb|erb|pl|cgi|inc|go|java|cs)([~#._0-9-]|bak|backup|copy|old|orig|save|sw[op]|tmp)*$";
 
     private const string Remedy = $"list them in .dockerignore, or under include in {Appfile.FileName} to publish them";
 
     // A bundler can copy files from any directory.
     private const string CheckBuiltSite = $"""
-        if find -L /app/{NodeRecipe.SiteLink}/ -type f | grep -Ei '{ServerPagePattern}'; then
+        if find -L /app/{NodeRecipe.SiteLink}/ -type f | grep -Ei '{SourcePattern}'; then
           echo 'The site would serve the source of these files; {Remedy}'; exit 1
         fi
         """;
 
-    /// <summary>Returns the plan, with a warning of other served code and a check of what its build writes.</summary>
+    /// <summary>Returns the plan, with a check of what its build writes.</summary>
     /// <param name="paths">The deployed files, relative to <paramref name="root"/>.</param>
-    /// <exception cref="UserException">The site would serve a page such as <c>db.php</c>.</exception>
+    /// <exception cref="UserException">The site would serve source code, such as <c>db.php</c>.</exception>
     public static LayerPlan Guard(LayerPlan plan, string root, List<string> paths, AppSettings settings)
     {
         // Apache's httpd has the same name as BusyBox's, but runs such pages.
@@ -38,21 +38,15 @@ internal static partial class ServedSources
         var served = Reachable(root, candidates, prefixes)
             .Where(path => !isIncluded(path) && !Directory.Exists(Path.Combine(root, path))).ToList();
 
-        // What an npm package has is public anyway, so it only draws the warning.
-        if (served.FindAll(path => ServerPage().IsMatch(path) && !path.Contains("node_modules/")) is [_, ..] pages)
+        // What an npm package has is public anyway.
+        if (served.FindAll(path => Source().IsMatch(path) && !path.Contains("node_modules/")) is [_, ..] pages)
         {
             throw new UserException($"a static site would serve the source of {FileSelection.Names(pages)}; add a "
                 + $"Dockerfile that runs them, or {Remedy}");
         }
 
-        // Documentation sites offer such files on purpose.
-        if (served.FindAll(path => OtherCode().IsMatch(path) || ServerPage().IsMatch(path)) is [_, ..] code)
-        {
-            plan.Warnings.Add($"any visitor can download {FileSelection.Names(code)}; {Remedy}");
-        }
-
         var isBuiltSite = plan.ServedPrefixes.Count > 0 && web.Contains(NodeRecipe.SiteLink);
-        if (!isBuiltSite || paths.Exists(path => ServerPage().IsMatch(path) && isIncluded(path))) return plan;
+        if (!isBuiltSite || paths.Exists(path => Source().IsMatch(path) && isIncluded(path))) return plan;
         return plan with { BuildScript = $"{plan.BuildScript}\n{CheckBuiltSite}" };
     }
 
@@ -79,9 +73,6 @@ internal static partial class ServedSources
     private static bool IsBelow(List<string> prefixes, string path) =>
         prefixes.Exists(prefix => $"{path}/".StartsWith(prefix, StringComparison.Ordinal));
 
-    [GeneratedRegex(ServerPagePattern, RegexOptions.IgnoreCase)]
-    private static partial Regex ServerPage();
-
-    [GeneratedRegex(@"\.(py|rb|erb|pl|cgi|inc|go|java|cs)\z", RegexOptions.IgnoreCase)]
-    private static partial Regex OtherCode();
+    [GeneratedRegex(SourcePattern, RegexOptions.IgnoreCase)]
+    private static partial Regex Source();
 }

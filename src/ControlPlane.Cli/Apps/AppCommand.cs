@@ -77,16 +77,27 @@ internal sealed class AppCommand(Terminal terminal)
     private Command Rollback()
     {
         var release = Optional("RELEASE", "Such as v3 (default: the one before the current)");
-        var keep = new Option<bool>("--keep-config") { Description = "Keep the current variables" };
-        var command = new Command("rollback", "Return to the image and config of an earlier release.")
+        var keep = new Option<bool>("--keep-config")
         {
-            release, keep,
+            Description = "Keep the current variables (default: if the image changes)",
+        };
+        var restore = new Option<bool>("--restore-config") { Description = "Bring back that release's variables" };
+        var command = new Command("rollback", "Return to the image of an earlier release, or undo a change of config.")
+        {
+            release, keep, restore,
         };
         return Define(command, async (app, parsed, stop) =>
         {
             var number = ReleaseNumberOf(parsed.GetValue(release));
+            bool? keepsConfig = (parsed.GetValue(keep), parsed.GetValue(restore)) switch
+            {
+                (true, true) => throw new InputException("--keep-config excludes --restore-config; remove one"),
+                (false, false) => null,
+                (var isKept, _) => isKept,
+            };
+            app.NameTarget();
             var releaser = await app.ReleaserAsync(stop);
-            await app.AnnounceAsync(await releaser.RollBackAsync(number, stop, parsed.GetValue(keep)), stop);
+            await app.AnnounceAsync(await releaser.RollBackAsync(number, stop, keepsConfig), stop);
         });
     }
 

@@ -36,11 +36,13 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         using var cluster = connect();
         var store = new AppStore(cluster.Client, cluster.Namespace, name);
         var session = new AppSession(cluster, store, terminal, timeout) { Registries = request.Registries };
+        if (!isDryRun) session.NameTarget();
         var last = (await store.ReleasesAsync(stop)).LastOrDefault();
         await PushGuard.CheckAsync(request.Push, last, definition.Settings, stop);
         var current = last?.Version;
         if (current is not null && AppDefinition.HasOnlyImage(request)) definition = definition.InheritFrom(current);
         var settings = definition.Settings;
+        files.RequireDecision(current, settings);
         var previous = await store.ListAsync(Deployment.Resource, stop);
         var isAdopted = current?.IsAdopted ?? previous.Any(old => DefaultsMarkers.PredatesReleases(old.ToDocument()));
         if (isAdopted && request.Image is null) AdoptedApps.RequireChoices(settings);
@@ -107,6 +109,8 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         {
             plan.Warnings.Add($"{Appfile.FileName}: defaults has no effect, because all apps have the same; remove it");
         }
+
+        plan.Flags[DeployFlags.OmitsIgnored] = "true";
 
         // Only now is it known whether there is a web process to have settings.
         if (!plan.Processes.ContainsKey(Procfile.Web)) Appfile.Read(directory, plan.Processes.Keys);

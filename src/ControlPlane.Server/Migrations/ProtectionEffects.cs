@@ -1,12 +1,14 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Ingresses;
 
 namespace ControlPlane.Server.Migrations;
 
-/// <summary>The work that used to run without a protection, and no longer starts (ADR 267).</summary>
+/// <summary>The work that used to run without a protection, and now gets it or no longer starts.</summary>
 internal static class ProtectionEffects
 {
     public static UpgradeEffect[] All { get; } =
@@ -20,7 +22,23 @@ internal static class ProtectionEffects
         new(_ => true, FindUnenforcedPods,
             "a pod that a NetworkPolicy selects no longer starts on a node that cannot enforce it",
             "check that its node has nf_tables and network namespaces, or delete the policy"),
+        new(_ => true,
+            all => BindingLevelMigration.FindNamespaces(kind => all[kind]).Select(one => $"namespace {one.Name}"),
+            "people can run pods there, so it gets the Pod Security level baseline, which rejects new pods that are "
+            + "privileged, mount host paths or run as host processes",
+            "to keep those, and give these people root on the nodes, first label it "
+            + "pod-security.kubernetes.io/enforce=privileged"),
+        new(_ => true, all => all.Find<IngressView>(AppGuardReconciler.NeedsGuard),
+            "pods of other namespaces can no longer reach the Service of an app with a password or an allowlist, and "
+            + "without root its pods no longer start", "add a NetworkPolicy that admits those that must"),
+        new(_ => true, all => all.Find<IngressView>(AsksForPasswordOverHttp),
+            "HTTP is redirected to HTTPS before the password, in a loop behind an untrusted balancer that ends TLS",
+            $"set {IngressPolicy.Nginx}ssl-redirect to false where plain HTTP is needed"),
     ];
+
+    private static bool AsksForPasswordOverHttp(IngressView ingress) =>
+        ingress.Spec.Tls is [_, ..] && IngressPolicy.Of(ingress).BasicAuth is not null
+        && ingress.Metadata.Annotations?.ContainsKey($"{IngressPolicy.Nginx}ssl-redirect") != true;
 
     private static bool IsLimited(JsonObject node) => node.Items("status", "conditions")
         .Any(condition => condition.Text("type") == "ContainersLimited" && condition.Text("status") == "True");

@@ -68,6 +68,7 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         await UntilAsync("401");
         await UntilAsync("200 page", login);
         Assert.StartsWith("401", await VisitAsync("/", "shop:wrong"));
+        await CheckServiceIsGuardedAsync(admin);
         Assert.Contains("Deployed: ", await RunAsync("app redirect add -a shop www.shop.test shop.test"));
         await UntilAsync("308 http://shop.test/", host: "www.shop.test");
         Assert.Contains("redirected itself", await RunAsync("app redirect add -a shop shop.test www.shop.test", 1));
@@ -109,6 +110,27 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         await admin.OkAsync("patch", "ingress/shop", "-p", "spec: {tls: [{hosts: [live.test], secretName: own}]}");
         Assert.Contains("new.test has no certificate",
             await RunAsync("deploy shop --host new.test", kubeconfig: _pool.KubeConfig));
+
+        // A rule outlasts its app.
+        await RunAsync("app allowlist set -a shop 192.0.2.0/24");
+        await RunAsync("app destroy -a shop --confirm shop");
+        Assert.Contains("192.0.2.0/24", await RunAsync("app rules -a shop"));
+        Assert.Contains("Applied the saved", await RunAsync("deploy shop --host shop.test"));
+        Assert.Contains("192.0.2.0/24", await admin.OkAsync("get", "-n=staging", "ingress/shop", "-o=yaml"));
+    }
+
+    private async Task CheckServiceIsGuardedAsync(Kubectl admin)
+    {
+        await admin.OkAsync("create", "namespace", "other");
+        await RunAsync("deploy shop -n other --host other.test", kubeconfig: _pool.KubeConfig);
+        await admin.OkAsync("get", "-n=staging", "networkpolicy/shop.access");
+        Assert.Equal("200\n", await FetchFromAsync("staging"));
+        Assert.Equal("TimeoutError\n", await FetchFromAsync("other"));
+
+        Task<string> FetchFromAsync(string @namespace) => admin.OkAsync("exec", $"-n={@namespace}", "deploy/shop-web",
+            "--", "node", "-e", "fetch('http://shop.staging/', {signal: AbortSignal.timeout(5000)})"
+            + ".then(response => response.status, error => error.name).then(String).then(console.log)"
+            + ".then(() => process.exit(0))");
     }
 
     // The balancer gets an address of its own, so that the test's direct connections are a stranger's. It is also a

@@ -67,17 +67,19 @@ public sealed class AppOperationTests(ITestOutputHelper output) : IAsyncDisposab
         await AppAsync("config set API_URL=old");
         await DeployAsync(Serve);
 
-        var changed = await AppAsync("config set API_URL=new");
-        var status = await AppAsync("status");
+        string[] change = ["app", "config", "set", "API_URL=new", "-a", "shop"];
+        var changed = await _cluster.RunAsync(1, change);
         var returned = await AppAsync("rollback v1");
         Assert.Multiple(
+            () => Assert.Contains("App shop in namespace default", changed),
             () => Assert.Contains(Stale, changed),
-            () => Assert.Contains(Stale, status),
+            () => Assert.DoesNotContain("Released", changed),
             () => Assert.Contains("this brings back the earlier value of API_URL", returned),
             () => Assert.DoesNotContain(Stale, returned));
 
-        await AppAsync("config set API_URL=new");
+        await _cluster.RunAsync(1, change);
         Assert.Contains(Stale, await AppAsync("rollback v1 --keep-config"));
+        Assert.Contains(Stale, await AppAsync("status"));
         Assert.Contains("new", await AppAsync("config get"));
         await DeployAsync(Serve);
         Assert.DoesNotContain(Stale, await AppAsync("status"));

@@ -72,7 +72,7 @@ public sealed class FrameworkTests(ITestOutputHelper output) : IAsyncDisposable
         {
             _app.Write("app/views/pages/home.html.erb", $"<%= Rails.env %> in {color}");
             _app.Write("app/assets/stylesheets/pages.css", $"h1 {{ color: {color} }}");
-            Assert.Matches("(?s)Detected Rails.*Git ignores: config/master.key", await _app.DeployAsync());
+            Assert.Matches("(?s)Detected Rails.*Git ignores: [^;]*config/master.key", await _app.DeployAsync());
             var page = await _app.FetchAsync("/pages/home");
             Assert.Contains($"production in {color}", page);
             Assert.Matches($"color: ?{color}", await _app.FetchAsync(Regex.Match(page, "/assets/[^\"]+css").Value));

@@ -22,8 +22,8 @@ public sealed class ImageDeployTests(ITestOutputHelper output) : IAsyncDisposabl
         _app.Write("blog/draft.html", "draft");
         await _app.ShellAsync("git init -q shop");
         var report = await _app.DeployAsync();
-        Assert.Matches(@"(?s)Detected a static site.*Git ignores: \.env\.local", report);
-        Assert.Contains("they go into the image: blog/draft.html", report);
+        Assert.Matches(@"(?s)Detected a static site.*Git ignores: \.env\.local, blog/draft\.html", report);
+        Assert.Equal("404", await _app.FetchAsync("/blog/draft.html"));
         Assert.Equal("static", await _app.FetchAsync("/"));
         Assert.Equal("404", await _app.FetchAsync("/.env.local"));
 

@@ -104,8 +104,9 @@ public sealed class AppReleaserTests
 
     [Theory]
     [InlineData(false, "one", "warning: this brings back the earlier value of one;")]
-    [InlineData(true, "two", "web2: ")]
-    public async Task A_rollback_first_names_the_variables_that_return(bool keepsConfig, string name, string start)
+    [InlineData(true, "two", "Keeping the current config, which differs from v1 in one, two;")]
+    [InlineData(null, "two", "Keeping the current config, which differs from v1 in one, two;")]
+    public async Task A_rollback_of_code_keeps_the_config_unless_asked(bool? keepsConfig, string name, string start)
     {
         var app = new App();
         await app.ReleaseAsync("one", "web2");
@@ -253,7 +254,7 @@ public sealed class AppReleaserTests
         Assert.Equal((10, 11), (app.Api.All(ConfigMap.Resource).Count, app.Api.All(Secret.Resource).Count));
         Assert.DoesNotContain("r02", app.Api.Dump());
         await Assert.ThrowsAsync<UserException>(() => app.Releaser.RollBackAsync(2, Stop));
-        await app.Releaser.RollBackAsync(3, Stop);
+        await app.Releaser.RollBackAsync(3, Stop, keepsConfig: false);
         Assert.StartsWith("v13 r12.test shop-old=r03 shop-web=r03 env=r03", await app.StateAsync());
     }
 

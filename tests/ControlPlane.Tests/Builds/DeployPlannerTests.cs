@@ -170,6 +170,7 @@ public sealed partial class DeployPlannerTests : IDisposable
     [InlineData(Bundled, "public/mail.phtml")]
     [InlineData("Procfile=web: python3 -m http.server -d www", "www/a/login.aspx")]
     [InlineData("""package.json={"scripts": {"start": "npm run a", "a": "x && serve www"}}""", "www/db.php")]
+    [InlineData("index.html", "examples/a.py")]
     public void A_site_serves_a_server_page_only_if_it_is_included(string files, string page)
     {
         Assert.Contains($"the source of {page};", Assert.Throws<UserException>(() => Guard($"{files}|{page}")).Message);
@@ -177,13 +178,11 @@ public sealed partial class DeployPlannerTests : IDisposable
     }
 
     [Theory]
-    [InlineData("public/index.html|api/db.php", "^$")]
-    [InlineData("index.html|cgi-bin/a.php|a.php.html|a.php.txt", "^$")]
-    [InlineData("index.html|node_modules/a/b.php", "^any visitor can download node_modules/a/b.php;")]
-    [InlineData("index.html|api/db.php|Procfile=web: php -S 0:$PORT", "^$")]
-    [InlineData("index.html|examples/a.py", "^any visitor can download examples/a.py;")]
-    public void Other_code_does_not_stop_a_deploy(string files, string warning) =>
-        Assert.Matches(warning, string.Concat(Guard(files).Warnings));
+    [InlineData("public/index.html|api/db.php")]
+    [InlineData("index.html|cgi-bin/a.php|a.php.html|a.php.txt")]
+    [InlineData("index.html|node_modules/a/b.php")]
+    [InlineData("index.html|api/db.php|Procfile=web: php -S 0:$PORT")]
+    public void Other_code_does_not_stop_a_deploy(string files) => Assert.Empty(Guard(files).Warnings);
 
     [Fact]
     public void A_link_does_not_hide_a_server_page()
@@ -329,7 +328,7 @@ public sealed partial class DeployPlannerTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Secrets_that_Git_ignores_stay_out_unless_there_is_a_dockerignore(bool isRepository)
+    public async Task Files_that_Git_ignores_stay_out_unless_there_is_a_dockerignore(bool isRepository)
     {
         Write(".gitignore=.env*\n!.env.example\n*.pem\n/dist\nsecrets/\nvendor|.env.local|.env.example|a/deploy.pem|"
             + "ca.pem=BEGIN CERTIFICATE|dist/app.js|secrets/token|test.key|vendor/x/key.pem");
@@ -339,9 +338,9 @@ public sealed partial class DeployPlannerTests : IDisposable
         var all = AppFiles.List(request.Directory, Stop);
 
         var files = await FileSelection.SelectAsync(request, Stop);
-        Assert.Equal([".env.local", "a/deploy.pem", "secrets", "secrets/token"], all.Except(files.Paths));
+        Assert.Equal([".env.example", ".gitignore", "shared", "test.key"], files.Paths.Except(["a"]));
         Assert.Matches(
-            ": .env.local, a/deploy.pem, secrets;.*: ca.pem, dist, vendor;.*: shared;", string.Concat(files.Warnings));
+            "ignores: .env.local, .*ca.pem, dist, secrets, vendor;.*: shared;", string.Concat(files.Warnings));
         Assert.Equal(all, (await FileSelection.SelectAsync(request with { IsCommit = true }, Stop)).Paths);
         Write(".dockerignore=.dockerignore");
         Assert.Equal(all, (await FileSelection.SelectAsync(request, Stop)).Paths);

@@ -1,4 +1,6 @@
 using System.Text;
+using ControlPlane.Apps.Versions;
+using ControlPlane.Builds.Planning;
 using ControlPlane.Builds.Sources;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Harness;
@@ -59,7 +61,7 @@ public sealed class FileSelectionTests : IDisposable
     [InlineData("a/settings", "{\n  \"DATABASE_URL\": \"postgres://ann:pass@db.test/shop\"\n}\n")]
     [InlineData("a/old", "PGDMP of another database")]
     [InlineData("a/data", "SQLite format 3\0")]
-    public async Task A_sensitive_file_stays_out_of_a_site_and_draws_a_warning_elsewhere(string path, string content)
+    public async Task A_sensitive_file_stays_out_of_a_site_and_of_any_other_app(string path, string content)
     {
         Write("index.html", $"<pre>\n{Key}</pre>");
         Write(".env.example", "API_TOKEN=1");
@@ -67,27 +69,43 @@ public sealed class FileSelectionTests : IDisposable
         Write(path, content);
         var site = await SelectAsync();
         Assert.DoesNotContain(path, site.Paths);
-        Assert.Contains($"would serve: {path};", Assert.Single(site.Warnings));
+        Assert.Contains($"env files: {path};", Assert.Single(site.Warnings));
 
         Write("Procfile", "web: node server.js");
         var app = await SelectAsync();
-        Assert.Contains(path, app.Paths);
-        Assert.Contains($"go into the image: {path};", Assert.Single(app.Warnings));
+        Assert.DoesNotContain(path, app.Paths);
+        Assert.Contains($"env files: {path};", Assert.Single(app.Warnings));
     }
 
     [Theory]
-    [InlineData("Procfile", "web: python3 -m http.server $PORT", "")]
-    [InlineData("Procfile", "web: busybox httpd -f -p $PORT -h /app/public", ".env")]
-    [InlineData("Procfile", "web: cd public && busybox httpd -f", ".env")]
-    [InlineData("package.json", """{"scripts": {"build": "vite build"}}""", ".env")]
-    [InlineData("package.json", """{"scripts": {"start": "serve -l $PORT -s public"}}""", ".env")]
-    [InlineData("package.json", """{"scripts": {"start": "node serve"}}""", ".env public/.env")]
-    public async Task Only_the_served_directory_loses_its_env_file(string file, string content, string kept)
+    [InlineData("", null)]
+    [InlineData("include: [dist, '!seed']", true)]
+    [InlineData("include: ['!dist', '!seed']", false)]
+    public async Task A_running_release_from_before_the_rule_loses_no_file_unasked(string appfile, bool? hasBuild)
     {
-        Write(file, content);
+        Write(".gitignore", "dist\n.env\n__pycache__");
+        Write("Procfile", "web: node dist/app.js");
+        Write("Appfile.yaml", appfile);
+        Write("dist/app.js", "");
+        Write("__pycache__/a.pyc", "");
         Write(".env", "A=1");
-        Write("public/.env", "A=1");
-        Assert.Equal(kept, string.Join(' ', (await SelectAsync()).Paths.Where(path => path.EndsWith(".env"))));
+        Write("seed", "PGDMP of another database");
+        var files = await SelectAsync();
+        var settings = AppDefinition.Read(new(_scratch.DirectoryPath)).Settings;
+        var earlier = new AppVersion("shop", "default", "shop:1", new Dictionary<string, string>(), 80);
+        var marker = new Dictionary<string, string> { [DeployFlags.OmitsIgnored] = "true" };
+
+        files.RequireDecision(null, settings);
+        files.RequireDecision(earlier with { Flags = marker }, settings);
+        var error = Record.Exception(() => files.RequireDecision(earlier, settings));
+
+        Assert.Equal(hasBuild == true, files.Paths.Contains("dist/app.js"));
+        if (hasBuild is not null) Assert.Null(error);
+        else
+        {
+            Assert.Equal(["To keep them: include: ['dist', 'seed']", "To drop them: include: ['!dist', '!seed']"],
+                Assert.IsType<UserException>(error).Details);
+        }
     }
 
     [Fact]

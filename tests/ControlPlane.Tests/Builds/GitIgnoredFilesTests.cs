@@ -76,7 +76,7 @@ public sealed class GitIgnoredFilesTests : IDisposable
     public async Task A_damaged_repository_below_an_ignored_directory_is_not_read()
     {
         await CreateAsync("echo vendor >.gitignore; mkdir -p vendor/a; echo 'gitdir: gone' >vendor/a/.git");
-        Assert.Equal([".gitignore", .. WithoutSecret, "vendor", "vendor/a"], await SelectAsync("shop"));
+        Assert.Equal([".gitignore", .. WithoutSecret], await SelectAsync("shop"));
     }
 
     [Fact]
@@ -89,7 +89,7 @@ public sealed class GitIgnoredFilesTests : IDisposable
         Assert.Contains("install it, or list the files to leave out in a .dockerignore", rejected.Error);
 
         File.Delete(_scratch["shop/api/.gitignore"]);
-        Assert.Equal("api\napi/.env\napi/main.py\n", (await DeployAsync(withoutGit)).Output);
+        Assert.Equal("api\napi/main.py\n", (await DeployAsync(withoutGit)).Output);
     }
 
     [Fact]

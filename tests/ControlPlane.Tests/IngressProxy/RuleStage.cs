@@ -72,6 +72,9 @@ internal sealed class RuleStage : IAsyncDisposable
         var map = annotations.Split(' ', StringSplitOptions.RemoveEmptyEntries)
             .Select(word => word.Replace('·', ' ').Split('=', 2))
             .ToImmutableDictionary(pair => (pair[0].Contains('/') ? "" : IngressPolicy.Nginx) + pair[0], one => one[1]);
+
+        // The stage has only HTTP, from which a host with a certificate redirects before it asks for a password.
+        if (annotations.Contains("auth-type")) ingress = ingress with { Spec = ingress.Spec with { Tls = null } };
         return ingress with { Metadata = ingress.Metadata with { Name = host + path, Annotations = map } };
     }
 

@@ -25,6 +25,9 @@ internal sealed class IngressPolicy
     /// <summary>Admission rejects the write unless a built-in proxy serves it, and otherwise removes this.</summary>
     public const string RequireAnnotation = "controlplane.dev/require-rules";
 
+    /// <summary>The value of <see cref="RequireAnnotation"/> for a rule that must also guard the Service.</summary>
+    public const string RequiresGuard = "guard";
+
     /// <summary>On each proxy's Lease. Without it, a server of 0.7 would report that rules are ignored.</summary>
     public const string SupportAnnotation = "controlplane.dev/ingress-rules";
 

@@ -222,7 +222,10 @@ internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasL
 
     private HashSet<string>? ReadHttpsHosts()
     {
-        var wantsHttps = ReadFlag("ssl-redirect");
+        // A browser would send the password in clear.
+        var hasPassword = Annotations.ContainsKey($"{IngressPolicy.Nginx}auth-type");
+        var isUndecided = !_unread.ContainsKey($"{IngressPolicy.Nginx}ssl-redirect");
+        var wantsHttps = ReadFlag("ssl-redirect") || (hasPassword && isUndecided && ingress.Spec.Tls is [_, ..]);
         if (ReadFlag("force-ssl-redirect")) return [""];
         return wantsHttps ? ingress.TlsHosts() : null;
     }

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Clusters;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli.Setup;
 using ControlPlane.Replica;
@@ -15,6 +16,7 @@ public sealed class UpgradeCheckTests
     private const string Nginx = "nginx.ingress.kubernetes.io";
     private const string Class = "IngressClass controlplane spec: {controller: controlplane.dev/ingress}; ";
     private const string Rules = "spec: {ingressClassName: controlplane, rules: [{host: a.test}]}";
+    private const string Password = $"annotations: {{{Nginx}/auth-type: basic, {Nginx}/auth-secret: a}}";
     private const string Limited = "status: {conditions: [{type: ContainersLimited, status: 'True'}]}";
     private const string Running = "spec: {nodeName: n}, status: {phase: Running}, "
         + "metadata: {ownerReferences: [{apiVersion: apps/v1, kind: ReplicaSet, name: set, uid: set}]}";
@@ -91,12 +93,34 @@ public sealed class UpgradeCheckTests
         + "Pod ns/b spec: {hostUsers: true, containers: [{name: c}]}", "deployment ns/a")]
     [InlineData($"Node k {Limited}; Node m; NetworkPolicy ns/all; Pod ns/a spec: {{nodeName: k}}; "
         + "Pod ns/b spec: {nodeName: m}; Pod other/c spec: {nodeName: k}", "pod ns/a")]
+    [InlineData("Namespace a; Namespace b; ClusterRole runner rules: [{apiGroups: [apps], resources: ['*'], "
+        + "verbs: [patch]}]; RoleBinding a/r roleRef: {kind: ClusterRole, name: runner}, subjects: [{kind: User, "
+        + "name: ann}]; RoleBinding b/r roleRef: {kind: Role, name: runner}, subjects: [{kind: User, name: ann}]",
+        "namespace a")]
+    [InlineData($"Ingress ns/a metadata: {{labels: {{controlplane.dev/app: a}}, {Password}}}; "
+        + $"Ingress ns/b metadata: {{{Password}}}", "ingress ns/a")]
+    [InlineData($"Ingress ns/a metadata: {{{Password}}}, spec: {{tls: [{{hosts: [a.test]}}]}}", "ingress ns/a")]
     public async Task Work_that_runs_without_its_protection_is_named(string objects, string affected)
     {
         StoreSettings(off: null);
         Store(objects);
         var finding = Assert.Single(await UpgradeCheck.RunAsync(_api, Stop));
         Assert.StartsWith($"the upgrade affects {affected}: ", finding.Problem);
+    }
+
+    [Fact]
+    public async Task An_existing_binding_gives_its_namespace_the_level_baseline_unless_it_has_one()
+    {
+        const string Label = "pod-security.kubernetes.io/enforce";
+        const string Binding = "roleRef: {kind: ClusterRole, name: runner}, subjects: [{kind: Group, name: team}]";
+        Store($"Namespace a; Namespace b metadata: {{labels: {{{Label}: privileged}}}}; "
+            + "ClusterRole runner rules: [{apiGroups: [''], resources: [pods], verbs: [create]}]; "
+            + $"RoleBinding a/r {Binding}; RoleBinding b/r {Binding}");
+
+        await BindingLevelMigration.RunAsync(new(_api, null), Stop);
+
+        Assert.Equal(["baseline", "privileged"], _api.All(Namespace.Resource).Where(one => one.Name is "a" or "b")
+            .Select(one => one.ToDocument().Text("metadata", "labels", Label)));
     }
 
     [Fact]

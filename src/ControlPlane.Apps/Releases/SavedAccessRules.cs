@@ -1,0 +1,106 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Secrets;
+
+namespace ControlPlane.Apps.Releases;
+
+/// <summary>
+/// The password and allowlist of an app that has no Ingress: before its first deploy, and after a destroy. Its next
+/// Ingress is created with them. They are stored in a Secret without the app's label, which a destroy therefore keeps.
+/// </summary>
+/// <param name="Passwords">An htpasswd file in base64, or null.</param>
+/// <param name="Allowlist">Addresses and CIDRs, separated by commas, or null.</param>
+internal sealed record SavedAccessRules(string? Passwords, string? Allowlist)
+{
+    public const string AuthType = IngressPolicy.Nginx + "auth-type", AuthSecret = IngressPolicy.Nginx + "auth-secret";
+    public const string AllowlistAnnotation = IngressPolicy.Nginx + "whitelist-source-range";
+
+    private const string SecretType = "controlplane.dev/access-rules";
+    private const string AllowlistKey = "allowlist";
+
+    public bool IsEmpty => Passwords is null && Allowlist is null;
+
+    public static async Task<SavedAccessRules> ReadAsync(AppStore store, CancellationToken stop)
+    {
+        var secret = (await store.Client.FindAsync(KeyOf(store), stop))?.ToDocument();
+        if (secret.Text("type") != SecretType) return new(null, null);
+        var allowlist = secret.TextOrNull("data", AllowlistKey);
+        return new(secret.TextOrNull("data", PasswordFile.Key),
+            allowlist is null ? null : Encoding.UTF8.GetString(Convert.FromBase64String(allowlist)));
+    }
+
+    /// <summary>Saves the rules of the app's Ingress, if it has one.</summary>
+    /// <returns>Whether it has any.</returns>
+    public static async Task<bool> SaveCurrentAsync(AppStore store, CancellationToken stop)
+    {
+        var ingresses = await store.ListAsync(IngressView.Resource, stop);
+        if (ingresses.FirstOrDefault(one => one.Name == store.Name) is not { } ingress) return false;
+        var policy = IngressPolicy.Of(ingress.As<IngressView>());
+        string? passwords = null;
+        if (policy.BasicAuth is { } basic)
+        {
+            // Without its Secret, the rule admits nobody, and so does an empty file.
+            var secret = await store.Client.FindAsync<Secret>(store.Namespace, basic.Secret, stop);
+            var lines = PasswordFile.Read(secret, basic.IsMap).Select(user => $"{user.Key}:{user.Value}\n");
+            passwords = Convert.ToBase64String(Encoding.Latin1.GetBytes(string.Concat(lines.DefaultIfEmpty("\n"))));
+        }
+
+        var ranges = policy.Allowlist?.Select(range => $"{range.Address.ToText()}/{range.PrefixLength}");
+        var rules = new SavedAccessRules(passwords, ranges is null ? null : string.Join(',', ranges));
+        await rules.SaveAsync(store, stop);
+        return !rules.IsEmpty;
+    }
+
+    public static string PasswordSecretOf(AppStore store) => $"{store.Name}.password";
+
+    /// <summary>Writes the Secret that the app's Ingress names.</summary>
+    /// <param name="passwords">An htpasswd file in base64.</param>
+    public static Task WritePasswordsAsync(AppStore store, string passwords, CancellationToken stop) =>
+        store.WriteAsync(store.KeyOf(Secret.Resource, PasswordSecretOf(store)), existing =>
+        {
+            var secret = existing ?? store.NewObject("v1", "Secret", PasswordSecretOf(store));
+            secret.ObjectOrNew("data")[PasswordFile.Key] = passwords;
+            return secret;
+        }, stop);
+
+    /// <summary>Replaces the saved rules. Without any, the Secret is deleted.</summary>
+    public async Task SaveAsync(AppStore store, CancellationToken stop)
+    {
+        var stored = await store.Client.FindAsync(KeyOf(store), stop);
+        var isOurs = stored?.ToDocument().Text("type") == SecretType;
+        if (IsEmpty)
+        {
+            if (isOurs) await store.DeleteAsync(KeyOf(store), stop);
+            return;
+        }
+
+        var secret = isOurs ? stored!.ToDocument() : [];
+        secret.Metadata()["name"] = KeyOf(store).Name;
+        secret["type"] = SecretType;
+        var data = new JsonObject();
+        if (Passwords is not null) data[PasswordFile.Key] = Passwords;
+        if (Allowlist is not null) data[AllowlistKey] = Convert.ToBase64String(Encoding.UTF8.GetBytes(Allowlist));
+        secret["data"] = data;
+        secret["apiVersion"] = "v1";
+        secret["kind"] = "Secret";
+        if (isOurs) await store.Client.UpdateAsync(KeyOf(store), null, JsonBytes.Of(secret), new(), stop);
+        else await store.CreateAsync(Secret.Resource, secret, stop);
+    }
+
+    /// <summary>Adds the rules to an Ingress that is about to be created. It is rejected if they cannot hold.</summary>
+    public async Task<JsonObject> ApplyAsync(AppStore store, JsonObject ingress, CancellationToken stop)
+    {
+        if (IsEmpty) return ingress;
+        var annotations = ingress.Metadata().ObjectOrNew("annotations");
+        annotations[IngressPolicy.RequireAnnotation] = IngressPolicy.RequiresGuard;
+        if (Allowlist is not null) annotations[AllowlistAnnotation] = Allowlist;
+        if (Passwords is null) return ingress;
+        await WritePasswordsAsync(store, Passwords, stop);
+        annotations[AuthType] = "basic";
+        annotations[AuthSecret] = PasswordSecretOf(store);
+        return ingress;
+    }
+
+    private static ResourceKey KeyOf(AppStore store) => store.KeyOf(Secret.Resource, $"{store.Name}.access");
+}
