@@ -60,7 +60,7 @@ groups:
 
   - alert: ControlPlaneStoreNearQuota
     # notify: store-quota
-    expr: max(etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes) > 0.8
+    expr: max((controlplane_store_used_bytes or etcd_mvcc_db_total_size_in_use_in_bytes) / etcd_server_quota_backend_bytes) > 0.8
     for: 10m
     labels: {severity: warning}
     annotations:

@@ -26,6 +26,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Http;
+using ControlPlane.Images;
 using ControlPlane.Images.Registries;
 using Microsoft.Extensions.Logging;
 
@@ -289,7 +290,10 @@ internal sealed class HostAgentBuilder(
         var disk = new DriveInfo(_data);
         return new(new ImageStore(_data, _time), () => PodDirectory.LayerReferenceFiles(_data),
             () => Math.Min((double)disk.AvailableFreeSpace / disk.TotalSize, Inodes.Of(_data).FreeFraction),
-            tasks, _logger);
+            tasks, _logger)
+        {
+            FindRemovable = Server is { } server ? (images, stop) => UnusedImages.AskAsync(server, images, stop) : null,
+        };
     }
 
     private NativeContainers CreateImageContainers(HostServices host)

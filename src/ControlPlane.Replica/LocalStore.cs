@@ -27,6 +27,7 @@ public sealed class LocalStore : IReplicatedStore, IVersionedStore
     public LocalStore(StoreState state)
     {
         _state = state;
+        _state.CountOverhead();
         _view = new Published<StoreView>(state.View);
     }
 

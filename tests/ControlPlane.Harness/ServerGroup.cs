@@ -13,6 +13,7 @@ public sealed class ServerGroup : IAsyncDisposable
     private readonly EtcdServer? _etcd;
     private readonly string[] _flags;
     private BinaryProcess? _agent;
+    private string[] _cgroups = [];
 
     private ServerGroup(Scratch scratch, int count, EtcdServer? etcd, string[] flags)
     {
@@ -52,7 +53,17 @@ public sealed class ServerGroup : IAsyncDisposable
         Scratch scratch, int count, bool? onEtcd = null, params string[] flags)
     {
         var etcd = onEtcd ?? TestStore.IsEtcd ? await EtcdServer.StartAsync(scratch["etcd"]) : null;
-        var group = new ServerGroup(scratch, count, etcd, flags);
+        return await StartAsync(new ServerGroup(scratch, count, etcd, flags));
+    }
+
+    /// <summary>Starts one server with the embedded store in each cgroup directory.</summary>
+    public static Task<ServerGroup> StartInCgroupsAsync(Scratch scratch, string[] cgroups, params string[] flags) =>
+        StartAsync(new ServerGroup(scratch, cgroups.Length, etcd: null, flags) { _cgroups = cgroups });
+
+    private static async Task<ServerGroup> StartAsync(ServerGroup group)
+    {
+        var scratch = group._scratch;
+        var count = group.Count;
         var init = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
             scratch.DirectoryPath, null, ["init", "--data", scratch["seed"], "--hosts", "127.0.0.1"]);
         if (init.ExitCode != 0) throw new InvalidOperationException($"init failed: {init}");
@@ -94,12 +105,20 @@ public sealed class ServerGroup : IAsyncDisposable
         // One server bootstraps the cluster on its first start, and the others join it.
         string[] state = index == 0
             && !Directory.Exists(Path.Combine(_scratch["s0"], "store")) ? ["--initial-cluster-state", "new"] : [];
-        _servers[index] =
-            BinaryProcess.Start(
-                _scratch.DirectoryPath, ["server", "--name", $"s{index}", "--data", _scratch[$"s{index}"],
+        string[] arguments =
+        [
+            "server", "--name", $"s{index}", "--data", _scratch[$"s{index}"],
             "--listen", $"127.0.0.1:{_apiPorts[index]}", "--peer-listen", $"127.0.0.1:{_peerPorts[index]}",
-                "--initial-cluster", members, .. state, "--etcd-listen", EtcdEndpoint(index), "--etcd-tls", "false",
-                .. _flags]);
+            "--initial-cluster", members, .. state, "--etcd-listen", EtcdEndpoint(index), "--etcd-tls", "false",
+            .. _flags,
+        ];
+
+        // An inherited limit on the heap would hide the cgroup's lower one from the runtime.
+        const string Enter = "echo 0 >$0/cgroup.procs; unset DOTNET_GCHeapHardLimit; exec \"$@\"";
+        _servers[index] = _cgroups.Length == 0
+            ? BinaryProcess.Start(_scratch.DirectoryPath, arguments)
+            : BinaryProcess.Start("/bin/sh", _scratch.DirectoryPath, null,
+                ["-ec", Enter, _cgroups[index], BinaryProcess.BinaryPath, .. arguments]);
     }
 
     /// <summary>Starts an agent that is configured with only one server's address.</summary>

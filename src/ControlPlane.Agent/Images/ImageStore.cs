@@ -171,11 +171,21 @@ internal sealed class ImageStore(string data, TimeProvider time)
     /// <summary>Removes the least recently used image that is unused and was pulled from a registry.</summary>
     /// <param name="referenceFiles">See <see cref="TryUse"/>.</param>
     /// <returns>Its name, or null if there is none.</returns>
-    public string? PruneOldest(IEnumerable<string> referenceFiles) => Remove(referenceFiles, unused =>
+    public string? PruneOldest(IEnumerable<string> referenceFiles) =>
+        Remove(referenceFiles, unused => unused.Where(IsCollectable).OrderBy(LastUseOf).Take(1)).FirstOrDefault();
+
+    /// <summary>Returns the pulled images that no pod uses, with the time since their last use.</summary>
+    /// <param name="referenceFiles">See <see cref="TryUse"/>.</param>
+    public List<(StoredImage Image, TimeSpan Age)> FindUnused(IEnumerable<string> referenceFiles)
     {
-        var latest = time.GetUtcNow() - MinimumAge;
-        return unused.Where(image => !image.IsLoaded && LastUseOf(image) <= latest).OrderBy(LastUseOf).Take(1);
-    }).FirstOrDefault();
+        RecordUses(referenceFiles);
+        return [.. All().Where(IsCollectable).Select(image => (image, time.GetUtcNow() - LastUseOf(image)))];
+    }
+
+    /// <summary>Removes the named images that <see cref="FindUnused"/> would still return.</summary>
+    /// <returns>The names of the removed images.</returns>
+    public IReadOnlyList<string> Prune(IEnumerable<string> referenceFiles, IReadOnlyCollection<string> names) =>
+        Remove(referenceFiles, unused => unused.Where(image => names.Contains(image.Name) && IsCollectable(image)));
 
     /// <summary>Updates the last-used time of the images that pods currently use.</summary>
     /// <param name="referenceFiles">See <see cref="TryUse"/>.</param>
@@ -351,6 +361,9 @@ internal sealed class ImageStore(string data, TimeProvider time)
             return null;
         }
     }
+
+    private bool IsCollectable(StoredImage image) =>
+        !image.IsLoaded && LastUseOf(image) <= time.GetUtcNow() - MinimumAge;
 
     // The mtime of the name file is the image's last-used time.
     private DateTimeOffset LastUseOf(StoredImage image) => File.GetLastWriteTimeUtc(FileOf(image.Name));

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
@@ -13,9 +12,6 @@ namespace ControlPlane.ApiServer.Admission;
 /// <summary>Runs the admission rules and warnings of the object's own kind.</summary>
 internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
 {
-    // Caches each resource's key range, because every pod create needs it.
-    private static readonly ConcurrentDictionary<ResourceDescriptor, (byte[] Start, byte[] End)> Ranges = [];
-
     public override bool Handles(in AdmissionTarget target) =>
         target.CreatesObject || target.Operation == AdmissionOperation.Update;
 
@@ -58,17 +54,11 @@ internal sealed class KindAdmission(PipelineContext context) : AdmissionPlugin
 
         IEnumerable<JsonObject> Having(ResourceDescriptor resource, ReadOnlyMemory<byte> text)
         {
-            var (start, end) = Ranges.GetOrAdd(resource, RangeOf);
-            foreach (var record in view.Range(start, end))
+            var prefix = ObjectKeys.Prefix(resource, null);
+            foreach (var record in view.Range(prefix, ObjectKeys.EndOf(prefix)))
             {
                 if (record.Value.Span.IndexOf(text.Span) >= 0) yield return StoredObjects.ToDocument(record);
             }
         }
-    }
-
-    private static (byte[] Start, byte[] End) RangeOf(ResourceDescriptor resource)
-    {
-        var start = ObjectKeys.Prefix(resource, null);
-        return (start, ObjectKeys.EndOf(start));
     }
 }

@@ -2,18 +2,16 @@ using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Authorization;
 
-/// <summary>
-/// Authorizes a stream, and repeats the checks every second so that the stream ends when a permission is withdrawn.
-/// Thread-safe.
-/// </summary>
+/// <summary>Authorizes a stream, and ends it within a second when a permission is withdrawn. Thread-safe.</summary>
 /// <param name="onWithdrawn">Ends the stream. Called at most once, and never after disposal has completed.</param>
-internal sealed class AccessGuard(IAuthorizer authorizer, TimeProvider time, Action onWithdrawn) : IAsyncDisposable
+internal sealed class AccessGuard(ClusterAuthorizer authorizer, Action onWithdrawn) : IDisposable
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
-
     private readonly List<(Caller Caller, AccessRequest Request)> _required = [];
-    private ITimer? _timer;
     private volatile ApiException? _denial;
+    private bool _isDisposed;
+
+    // The policy whose roles grant all that is required, or null if that is unknown or something else grants it.
+    private RbacPolicy? _grantedBy;
 
     /// <summary>The 403 for the permission that was withdrawn, or null.</summary>
     public ApiException? Denial => _denial;
@@ -27,7 +25,7 @@ internal sealed class AccessGuard(IAuthorizer authorizer, TimeProvider time, Act
         var denial = authorizer.Allows(caller, request) ? null : Denials.Of(caller, request);
         OnChecked?.Invoke(caller, request, denial?.Status);
         if (denial is not null) throw denial;
-        // Built-in permissions cannot be withdrawn, so the streams of administrators and agents need no timer.
+        // Built-in permissions cannot be withdrawn, so the streams of administrators and agents are not monitored.
         if (caller.IsIn(Caller.Masters) || (!request.IsResource && ServerRoutes.Find(request) is not null)
             || BuiltInGrants.For(caller, request.Namespace).Allow(request))
         {
@@ -36,23 +34,42 @@ internal sealed class AccessGuard(IAuthorizer authorizer, TimeProvider time, Act
 
         lock (_required)
         {
+            if (_isDisposed) return;
             _required.Add((caller, request));
-            _timer ??= time.CreateTimer(static guard => ((AccessGuard)guard!).Check(), this, Interval, Interval);
+            _grantedBy = null;
+            authorizer.Guards.Add(this);
         }
     }
 
-    public ValueTask DisposeAsync() => _timer?.DisposeAsync() ?? ValueTask.CompletedTask;
-
-    private void Check()
+    public void Dispose()
     {
         lock (_required)
         {
-            if (_denial is not null) return;
-            var lost = _required.FindIndex(one => !authorizer.Allows(one.Caller, one.Request));
-            if (lost < 0) return;
-            _denial = Denials.Of(_required[lost].Caller, _required[lost].Request);
+            _isDisposed = true;
+            if (_required.Count > 0) authorizer.Guards.Remove(this);
         }
+    }
 
-        onWithdrawn();
+    /// <summary>Repeats the checks, unless this policy has passed them before.</summary>
+    public void Check(RbacPolicy policy)
+    {
+        lock (_required)
+        {
+            if (_isDisposed || _denial is not null || ReferenceEquals(policy, _grantedBy)) return;
+            var isByRoles = true;
+            foreach (var (caller, request) in _required)
+            {
+                if (!authorizer.Allows(caller, request, out var binding))
+                {
+                    _denial = Denials.Of(caller, request);
+                    break;
+                }
+
+                isByRoles &= binding is not null;
+            }
+
+            _grantedBy = isByRoles ? policy : null;
+            if (_denial is not null) onWithdrawn();
+        }
     }
 }

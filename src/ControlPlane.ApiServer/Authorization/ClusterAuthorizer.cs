@@ -19,6 +19,9 @@ internal sealed class ClusterAuthorizer(PipelineContext context) : IAuthorizer
 
     private readonly IngressGrants _ingress = new(context);
 
+    /// <summary>The open streams whose permissions can be withdrawn.</summary>
+    public GuardMonitor Guards => LazyInitializer.EnsureInitialized(ref field, () => new(() => Policy, context.Time));
+
     /// <summary>The roles and bindings at this server's latest revision.</summary>
     public RbacPolicy Policy => _policy.Latest;
 

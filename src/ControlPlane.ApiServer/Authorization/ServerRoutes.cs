@@ -1,6 +1,7 @@
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.Images;
 
 namespace ControlPlane.ApiServer.Authorization;
 
@@ -62,6 +63,7 @@ internal static class ServerRoutes
             IServerAuthority.JoinPath => JoiningServers,
             AgentStream.Path or AgentStream.LiveAgentsPath or PodSession.Path => Agents,
             IKeyAdministration.Root + IKeyAdministration.AgentAction => Agents,
+            UnusedImages.Path => Agents,
             AgentRelay => Servers,
             DashboardLinks => Users,
             // The endpoint requires permissions in the namespace.

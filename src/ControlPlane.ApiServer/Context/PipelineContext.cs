@@ -22,6 +22,8 @@ internal sealed record PipelineContext(
     /// <summary>Batches Lease renewals, which nodes and leaders send constantly, into shared log entries.</summary>
     public RenewalWindow Renewals { get; } = new(Store, Time);
 
+    public StoreShares Shares { get; } = new(Store);
+
     public VersionGate Versions { get; } = VersionGate.Attach(Store);
 
     /// <summary>Reports a current server unless a host runs it.</summary>

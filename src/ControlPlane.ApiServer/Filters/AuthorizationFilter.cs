@@ -11,11 +11,11 @@ using Microsoft.AspNetCore.Http;
 namespace ControlPlane.ApiServer.Filters;
 
 /// <summary>The impersonation and authorization stages of a request.</summary>
-internal sealed class AuthorizationFilter(IAuthorizer authorizer, TimeProvider time)
+internal sealed class AuthorizationFilter(ClusterAuthorizer authorizer)
 {
     /// <summary>Returns a guard that aborts a stream when it loses a permission, or null for other requests.</summary>
     public AccessGuard? GuardFor(HttpContext http, RequestInfo info) =>
-        info.IsLongRunning ? new(authorizer, time, http.Abort) : null;
+        info.IsLongRunning ? new(authorizer, http.Abort) : null;
 
     /// <summary>Returns the user that the request runs as.</summary>
     /// <exception cref="ApiException">400 for invalid headers; 403 if the caller may not impersonate.</exception>

@@ -23,6 +23,7 @@ internal sealed partial class ApiMiddleware(
     Authenticator authenticator,
     AuthorizationFilter authorization,
     RequestLimits limits,
+    StreamLimiter streams,
     RequestRouter router,
     ResponseWriter responses,
     RequestTelemetry telemetry,
@@ -43,7 +44,7 @@ internal sealed partial class ApiMiddleware(
             if (origins.TryHandlePreflight(http)) return;
             var authenticated = caller = await authenticator.AuthenticateAsync(http, info.IsLongRunning);
             if (!HeaderBudget.TryAssign(http, authenticated)) return;
-            await using var guard = authorization.GuardFor(http, info);
+            using var guard = authorization.GuardFor(http, info);
             caller = authorization.Impersonate(http, info, caller, guard);
             http.SetCaller(caller);
             if (!ReferenceEquals(caller, authenticated)) http.Items[AuditOrigin.ImpersonatorItem] = authenticated;
@@ -51,6 +52,7 @@ internal sealed partial class ApiMiddleware(
             authorization.Authorize(http, info, caller, guard);
             if (record is not null) AuditRecord.Current = record.SetDecision(true);
             span = RequestTelemetry.StartSpan(http, info, caller);
+            using var slot = info.IsLongRunning ? AcquireSlot(http, caller) : null;
             if (!IsLimited(info)) await router.RouteAsync(http, info, caller, next);
             else await limits.ServeAsync(http, caller, () => router.RouteAsync(http, info, caller, next));
         }
@@ -67,6 +69,20 @@ internal sealed partial class ApiMiddleware(
             record?.Complete(code, error);
             LogRequest(logger, info.Verb, http.Request.Path, caller.Name, code, duration.TotalMilliseconds);
             telemetry.Complete(http, info, duration, span);
+        }
+    }
+
+    private IDisposable? AcquireSlot(HttpContext http, Caller caller)
+    {
+        try
+        {
+            return streams.Acquire(caller, http.Connection.RemoteIpAddress);
+        }
+        catch (ApiException) when (HttpProtocol.IsHttp11(http.Request.Protocol))
+        {
+            // A client that leaks streams would leak this connection instead.
+            http.Response.Headers.Connection = "close";
+            throw;
         }
     }
 
@@ -104,6 +120,8 @@ internal sealed partial class ApiMiddleware(
             OperationCanceledException =>
                 ApiErrors.Timeout("the server is stopping or the request took too long; the outcome of a"
                     + " write is unknown").Status,
+            OutOfMemoryException => ApiErrors.ServiceUnavailable("the server has too little memory for this request;"
+                + " the outcome of a write is unknown; list by pages, or give the server more memory").Status,
             _ => Unexpected(http, exception),
         };
         if (http.Response.HasStarted)

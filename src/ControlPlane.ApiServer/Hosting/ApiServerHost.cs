@@ -78,6 +78,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         tasks.RunCritical("watch-feeds", pipeline.Feeds.Completion.WaitAsync);
         Revocations.Start(tasks);
         images?.Start(tasks);
+        tasks.Every("event-trimmer", EventTrimmer.Interval, new EventTrimmer(pipeline.Context.Store, Shares).TrimAsync);
         tasks.RunOnce("bootstrap", async stopping =>
         {
             await bootstrap.RunAsync(stopping);
@@ -154,6 +155,10 @@ public sealed class ApiServerHost : IAsyncDisposable
 
     /// <summary>Faults if the server cannot go on, in which case the process must exit.</summary>
     public Task WhenFailed => _tasks.WhenFailed;
+
+    internal StoreShares Shares => _pipeline.Context.Shares;
+
+    internal StreamLimiter Streams => _pipeline.Streams;
 
     internal BackendClient Backends => _pipeline.Context.Backends;
 
@@ -348,6 +353,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         var pipeline = new ApiPipeline(store, options.Registry, options.Time, options.Ids, options.NodeLoss, logger)
         {
             Audit = options.Audit,
+            Streams = new(options.HeapBytes),
         };
         // Compaction comes up to 10% late, and clients of Kubernetes expect a list to expire within ten minutes.
         if (options.History > TimeSpan.Zero) pipeline.Context.ListLifetime = options.History * 0.9;
@@ -382,9 +388,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             pipeline, bodies, responses, new LogEndpoint(logs, options.Time), sessions, agents,
             new TokenRequestEndpoint(pipeline.Context, identities.Issuer, virtualObjects), stopping);
         var resources = new ResourceEndpoint(
-            pipeline,
-            bodies,
-            responses,
+            pipeline, bodies, responses,
             new WatchEndpoint(pipeline, responses, stopping),
             new CompactEndpoint(pipeline.Context, stopping),
             new AccessReviews(pipeline.Authorizer),
@@ -412,12 +416,14 @@ public sealed class ApiServerHost : IAsyncDisposable
                 options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null,
                 options.Servers is { } servers ? new ServerJoinEndpoint(pipeline.Context, servers) : null,
                 new IssuerEndpoint(pipeline, identities.Issuer, address),
-                new PluginReviewEndpoint(pipeline.Context.Backends.Plugins, stopping), stopping));
+                new PluginReviewEndpoint(pipeline.Context.Backends.Plugins, stopping),
+                new UnusedImagesEndpoint(pipeline.Context), stopping));
         return new ApiMiddleware(
             origins,
             identities.Authenticator,
-            new AuthorizationFilter(pipeline.Authorizer, options.Time),
+            new AuthorizationFilter(pipeline.Authorizer),
             limits,
+            pipeline.Streams,
             router,
             responses,
             new RequestTelemetry(metrics, options.Registry),

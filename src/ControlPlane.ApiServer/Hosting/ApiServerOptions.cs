@@ -20,6 +20,9 @@ namespace ControlPlane.ApiServer.Hosting;
 /// <summary>Configures an API server.</summary>
 public sealed record ApiServerOptions
 {
+    /// <summary>The memory by which streams are bounded. For tests.</summary>
+    internal long HeapBytes { get; init; } = Storage.ServerMemory.HeapBytes;
+
     /// <summary>The addresses to listen on. Port 0 selects a free port.</summary>
     public required IReadOnlyList<IPEndPoint> Listen { get; init; }
 

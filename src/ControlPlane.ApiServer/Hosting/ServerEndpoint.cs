@@ -8,6 +8,7 @@ using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Identities;
 using ControlPlane.ApiServer.Telemetry;
 using ControlPlane.ApiServer.Watches;
+using ControlPlane.Images;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
 
@@ -26,6 +27,7 @@ internal sealed class ServerEndpoint(
     ServerJoinEndpoint? joiningServers,
     IssuerEndpoint issuer,
     PluginReviewEndpoint pluginReviews,
+    UnusedImagesEndpoint unusedImages,
     CancellationToken stopping)
 {
     // The time a health check waits for a quorum read.
@@ -66,6 +68,9 @@ internal sealed class ServerEndpoint(
                 return true;
             case "/controlplane" when path == ServerRoutes.PluginReviews:
                 await pluginReviews.ServeAsync(http);
+                return true;
+            case "/controlplane" when path == UnusedImages.Path:
+                await unusedImages.ServeAsync(http);
                 return true;
             case "/controlplane" when options.Keys is { } keys
                 && path.StartsWith(IKeyAdministration.Root, StringComparison.Ordinal):

@@ -119,6 +119,18 @@ internal sealed class BlobStore(ImageRegistryOptions options, TimeProvider time)
         }
     }
 
+    /// <summary>Returns the used part of each namespace's limit, by the namespace's UID.</summary>
+    public Dictionary<string, double> UsedNamespaceShares()
+    {
+        lock (_quota)
+        {
+            if (!IsInUse) return [];
+            var used = _usedBytes ??= Recover();
+            var limitBytes = Math.Max(1, options.NamespaceQuotaBytes ?? ShareOf(used));
+            return used.ToDictionary(one => one.Key, one => (double)one.Value / limitBytes);
+        }
+    }
+
     // The disk may be smaller than the quota.
     private long ShareOf(Dictionary<string, long> used) => Math.Min(
         options.QuotaBytes, used.Values.Sum() + new DriveInfo(_uploads).AvailableFreeSpace - options.FreeMinBytes) / 2;

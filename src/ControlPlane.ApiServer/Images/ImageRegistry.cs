@@ -106,6 +106,21 @@ public sealed class ImageRegistry
         metrics.Add("controlplane_registry_quota_used_ratio",
             "The used share of the registry's quota, and of the namespace quota in the fullest namespace.", "quota",
             _blobs.UsedShares);
+        metrics.Add("controlplane_registry_share_used_ratio", "The used part of a namespace's limit, above two thirds.",
+            "namespace", FindLargeNamespaces);
+    }
+
+    private IEnumerable<(string Namespace, double UsedRatio)> FindLargeNamespaces()
+    {
+        var large = _blobs.UsedNamespaceShares().Where(one => 3 * one.Value > 2).ToDictionary();
+        if (large.Count == 0) yield break;
+        var prefix = ObjectKeys.Prefix(Namespace.Resource, null);
+        foreach (var record in _context.Store.Latest.Range(prefix, ObjectKeys.EndOf(prefix)))
+        {
+            if (_context.Values.Check(Namespace.Resource, record) is not { } valid) continue;
+            var @namespace = StoredObjects.ToObject(Namespace.Resource, valid);
+            if (large.TryGetValue(@namespace.Uid, out var ratio)) yield return (@namespace.Name, ratio);
+        }
     }
 
     /// <summary>Starts to fetch missing blobs, verify the others and collect garbage.</summary>

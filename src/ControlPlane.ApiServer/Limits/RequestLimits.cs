@@ -1,16 +1,17 @@
 using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Storage;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Limits;
 
 /// <summary>
 /// Protects the server from overload with a request timeout and concurrency limits for reads, writes and large bodies.
-/// Watches, logs and other streams are exempt; they bound their own memory.
+/// Watches, logs and other streams are exempt; see <see cref="StreamLimiter"/>.
 /// </summary>
 internal sealed class RequestLimits
 {
     // Validating a multi-megabyte document takes about twenty times its size, so this limit bounds memory.
-    private const int LargeBodyCountMax = 32;
+    private static readonly int LargeBodyCountMax = (int)Math.Clamp(ServerMemory.HeapBytes / (128 << 20), 5, 32);
 
     // Long enough to absorb a burst. Beyond that, an error is more useful to the client than waiting.
     private static readonly TimeSpan SeatTimeout = TimeSpan.FromSeconds(5);

@@ -29,7 +29,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
         }
 
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, context.Stopping);
-        await using var guard = context.NewGuard(http, ending.Cancel);
+        using var guard = context.NewGuard(http, ending.Cancel);
         var request = RequestOf(http.Request);
         var events = Follow();
         http.Response.ContentType = "text/event-stream";

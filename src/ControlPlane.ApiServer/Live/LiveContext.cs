@@ -22,7 +22,7 @@ internal sealed record LiveContext(Task<ApiPipeline> Preparing, CancellationToke
     /// <summary>Creates the guard that authorizes and audits one stream.</summary>
     /// <param name="onWithdrawn">Ends the stream.</param>
     public AccessGuard NewGuard(HttpContext? http, Action onWithdrawn) =>
-        new(Pipeline.Authorizer, Pipeline.Context.Time, onWithdrawn)
+        new(Pipeline.Authorizer, onWithdrawn)
         {
             OnChecked = (caller, access, denial) => Pipeline.Audit
                 ?.Begin(caller, access, http is null ? AuditOrigin.InProcess : AuditOrigin.Of(http, "hub"))

@@ -16,35 +16,57 @@ internal sealed class LiveHub(LiveContext context) : Hub
 
     private const string Stopped = "ServiceUnavailable: this server is stopping; watch again, on any server";
 
+    // The number of streams that one log counts as, because it follows several containers.
+    private const int LogsWeight = 8;
+
     private Caller Caller => Context.GetHttpContext() is { } http ? http.Caller() : Caller.Anonymous;
 
     public IAsyncEnumerable<LiveEvent> Watch(
         HubArgument<LiveRequest>? request, CancellationToken cancellationToken) => SendAsync(
+        weight: 1,
         (guard, ending) => new LiveWatch(context, guard).Follow(request?.Bind(), Caller, ending),
         cancellationToken);
 
     public IAsyncEnumerable<LiveLogLine> Logs(
         HubArgument<LiveLogRequest>? request, CancellationToken cancellationToken) => SendAsync(
+        LogsWeight,
         (guard, ending) => new LiveLogs(context, guard).FollowAsync(request?.Bind() ?? new(), Caller, ending),
         cancellationToken);
 
     public IAsyncEnumerable<SchedulingEvent> Scheduling(
         HubArgument<SchedulingRequest>? request, CancellationToken cancellationToken) => SendAsync(
+        weight: 1,
         (guard, ending) => new LiveScheduling(context, guard).Follow(request?.Bind(), Caller, ending),
         cancellationToken);
 
     public IAsyncEnumerable<ProblemReport> Problems(
         HubArgument<ProblemRequest>? request, CancellationToken cancellationToken) => SendAsync(
+        weight: 1,
         (guard, ending) => new LiveProblems(context, guard).FollowAsync(request?.Bind() ?? new(), Caller, ending),
         cancellationToken);
 
+    private IDisposable? AcquireSlot(int weight)
+    {
+        try
+        {
+            var address = Context.GetHttpContext()?.Connection.RemoteIpAddress;
+            return context.Pipeline.Streams.Acquire(Caller, address, weight);
+        }
+        catch (ApiException rejection)
+        {
+            throw new HubException($"{rejection.Status.Reason}: {rejection.Message}", rejection);
+        }
+    }
+
     private async IAsyncEnumerable<T> SendAsync<T>(
+        int weight,
         Func<AccessGuard, CancellationToken, IAsyncEnumerable<T>> open,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(
             cancellationToken, Context.ConnectionAborted, context.Stopping);
-        await using var guard = context.NewGuard(Context.GetHttpContext(), ending.Cancel);
+        using var guard = context.NewGuard(Context.GetHttpContext(), ending.Cancel);
+        using var slot = AcquireSlot(weight);
         IAsyncEnumerator<T>? events = null;
         try
         {

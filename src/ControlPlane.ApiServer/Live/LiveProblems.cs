@@ -32,7 +32,7 @@ internal sealed class LiveProblems(LiveContext context, AccessGuard guard)
             Namespace = http.Request.Text("namespace"),
             Name = http.Request.Text("name"),
         };
-        await using var guard = new AccessGuard(context.Pipeline.Authorizer, context.Pipeline.Context.Time, http.Abort);
+        using var guard = new AccessGuard(context.Pipeline.Authorizer, http.Abort);
         var reports = new LiveProblems(context, guard).FollowAsync(request, http.Caller(), http.RequestAborted);
         var document = JsonSerializer.SerializeToNode(await reports.FirstAsync(), HubJson.Default.ProblemReport);
         await SmallBody.RespondAsync(http, document!.AsObject());

@@ -13,6 +13,7 @@ using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Conversion;
 using ControlPlane.ApiServer.Definitions;
+using ControlPlane.ApiServer.Limits;
 using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
@@ -67,6 +68,9 @@ internal sealed class ApiPipeline : IAsyncDisposable
 
     /// <summary>The log to which each entrance reports its requests, or null.</summary>
     public AuditLog? Audit { get; init; }
+
+    /// <summary>Counts the streams of all entrances.</summary>
+    public StreamLimiter Streams { get; init; } = new(ServerMemory.HeapBytes);
 
     public RecentWriters Writers { get; } = new();
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -27,7 +28,9 @@ internal sealed partial class StoredValueValidator(ILogger logger)
 
     private readonly ulong[] _valid = new ulong[ValidCacheSize];
     private readonly ulong[] _written = new ulong[WrittenCount];
-    private readonly ConcurrentDictionary<ResourceDescriptor, byte[]> _heads = new();
+
+    // Weak, because a custom resource's descriptor holds its schema.
+    private readonly ConditionalWeakTable<ResourceDescriptor, byte[]> _heads = [];
     private readonly ConcurrentDictionary<string, Revision> _logged = new(StringComparer.Ordinal);
 
     /// <summary>
@@ -79,7 +82,7 @@ internal sealed partial class StoredValueValidator(ILogger logger)
     }
 
     private byte[] HeadOf(ResourceDescriptor resource) =>
-        _heads.GetOrAdd(resource, static one => StoredForm.HeadOf(one.Kind.ApiVersion, one.Kind.Kind));
+        _heads.GetValue(resource, static one => StoredForm.HeadOf(one.Kind.ApiVersion, one.Kind.Kind));
 
     private static Record? ApplySchema(Record? record, CustomKind custom)
     {

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Watches;
 
@@ -13,11 +14,11 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
     // history.
     private const int Capacity = 4096;
 
-    // Objects can be a megabyte each, so the ring is bounded by size too. Thousands of ordinary objects fit.
-    private const long SizeBytesMax = 64 * 1024 * 1024;
-
     // Each kind has a ring, which a team can fill. So large changes that the watchers have read get less of it.
     private const long LargeChangeBytesMin = 512 * 1024, LargeSizeBytesMax = 8 * 1024 * 1024;
+
+    // Objects can be a megabyte each, so the ring is bounded by size too. A team can fill the rings of some 30 kinds.
+    private static readonly long SizeBytesMax = Math.Clamp(ServerMemory.HeapBytes / 128, 4 << 20, 64 << 20);
 
     private readonly ObjectChange?[] _ring = new ObjectChange?[Capacity];
     private long _floorRevision = startRevision;

@@ -30,6 +30,9 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
     /// <summary>The lock to hold while committing, or null. See <see cref="AdmissionRequest.LockKey"/>.</summary>
     public string? LockKey { get; private set; }
 
+    /// <summary>The space that the last attempt's transaction needs.</summary>
+    public SpaceClaim Space { get; private set; }
+
     /// <summary>Whether the last attempt stopped because <see cref="AdmitAsync"/> must run first.</summary>
     public bool NeedsAsyncAdmission { get; protected set; }
 
@@ -60,7 +63,12 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
         Reset();
         try
         {
-            if (TryFastPath(view, out var transaction)) return transaction;
+            if (TryFastPath(view, out var transaction))
+            {
+                if (transaction is not null) Space = SpaceClaims.OfReport(transaction, view);
+                return transaction;
+            }
+
             var request = BuildRequest(view);
             admission.Mutate(request);
             var isAdmitted = SkipsAsyncAdmission || TryReuseAdmission(request);
@@ -69,7 +77,10 @@ internal abstract class Write(AdmissionChain admission, List<string> warnings)
             if (!isAdmitted && (NeedsAsyncAdmission = admission.NeedsAsync(request))) return null;
             transaction = Commit(request);
             LockKey = request.LockKey;
-            return request.DryRun || transaction is null ? null : request.Complete(transaction);
+            if (request.DryRun || transaction is null) return null;
+            transaction = request.Complete(transaction);
+            Space = SpaceClaims.Of(request, transaction, isDeletion: this is Deletion);
+            return transaction;
         }
         catch (ApiException rejection)
         {

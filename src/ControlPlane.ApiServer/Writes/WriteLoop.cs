@@ -66,7 +66,7 @@ internal static class WriteLoop
         var largeLock = isBatch ? null
             : await context.LockIfLargeAsync(writes[0], context.Store.Latest, cancellationToken);
         var view = context.Store.Latest;
-        SemaphoreSlim? heldLock = null;
+        KeyedLock.Gate? heldLock = null;
         try
         {
             for (var attempt = 1; ; attempt++)
@@ -97,8 +97,9 @@ internal static class WriteLoop
                     if (writes[i].NeedsAsyncAdmission) (deferred ??= []).Add(writes[i]);
                 }
 
+                context.ReserveSpace(proposed, attempt == 1 ? open : null);
                 var unconfirmedCount = open.Count;
-                if (proposed.Count > 0) await context.ProposeAsync(proposed, open, cancellationToken);
+                await context.ProposeReservedAsync(proposed, open, cancellationToken);
                 if (attempt == AttemptsMax)
                 {
                     foreach (var write in open) write.Rejection = write.ConflictError();
@@ -119,9 +120,42 @@ internal static class WriteLoop
         }
     }
 
+    /// <summary>Rejects the writes for which there is no space, and removes them from the list.</summary>
+    /// <param name="unconfirmed">Receives them, if the view may be stale.</param>
+    private static void ReserveSpace(
+        this PipelineContext context, List<(Write Write, Transaction Command)> proposed, List<Write>? unconfirmed)
+    {
+        var count = 0;
+        for (var i = 0; i < proposed.Count; i++)
+        {
+            var (write, command) = proposed[i];
+            write.Rejection = context.Shares.Reserve(write.Space, out var ignoresQuota);
+            if (write.Rejection is not null) unconfirmed?.Add(write);
+            else proposed[count++] = (write, ignoresQuota ? command with { IgnoresQuota = true } : command);
+        }
+
+        proposed.RemoveRange(count, proposed.Count - count);
+    }
+
+    private static async Task ProposeReservedAsync(
+        this PipelineContext context,
+        List<(Write Write, Transaction Command)> proposed,
+        List<Write> conflicted,
+        CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (proposed.Count > 0) await context.ProposeAsync(proposed, conflicted, cancellationToken);
+        }
+        finally
+        {
+            foreach (var (write, _) in proposed) context.Shares.Release(write.Space);
+        }
+    }
+
     // A small patch to a large object needs about thirty times that object's size until it is committed, and a
     // controller's workers would all send theirs at once.
-    private static async ValueTask<SemaphoreSlim?> LockIfLargeAsync(
+    private static async ValueTask<KeyedLock.Gate?> LockIfLargeAsync(
         this PipelineContext context, Write write, StoreView view, CancellationToken cancellationToken) =>
         write.StoredKey is { } key && view.Get(ObjectKeys.Of(key))?.Value.Length > WriteSteps.SplicedSizeMax
             ? await context.LargeObjectLocks.AcquireAsync(key.Namespace ?? "", cancellationToken)
@@ -174,7 +208,7 @@ internal static class WriteLoop
 
         if (proposed is [var (only, command)])
         {
-            RecordOutcome(only, only.IsRenewal && sizeBytes <= RenewalSizeMax
+            RecordOutcome(only, only.IsRenewal && sizeBytes <= RenewalSizeMax && !NeedsExemption(command)
                 ? await context.ProposeRenewalAsync(command, cancellationToken)
                 : await context.ProposeAsync<TransactionResult>(command, cancellationToken));
             return;
@@ -182,7 +216,21 @@ internal static class WriteLoop
 
         var batch = new Batch([.. proposed.Select(one => one.Command)]);
         var results = (await context.ProposeAsync<BatchResult>(batch, cancellationToken)).Transactions;
-        for (var i = 0; i < proposed.Count; i++) RecordOutcome(proposed[i].Write, results[i]);
+        for (var i = 0; i < proposed.Count; i++)
+        {
+            // A batch does not encode IgnoresQuota.
+            if (results[i] is RejectedResult { Rejection: Rejection.NoSpace } && proposed[i].Command.IgnoresQuota)
+            {
+                await context.ProposeAsync([proposed[i]], conflicted, cancellationToken);
+            }
+            else
+            {
+                RecordOutcome(proposed[i].Write, results[i]);
+            }
+        }
+
+        bool NeedsExemption(Transaction renewal) =>
+            renewal.IgnoresQuota && context.Store.Latest.LiveBytes + sizeBytes > context.Store.Latest.QuotaBytes;
 
         void RecordOutcome(Write write, Result result)
         {

@@ -9,18 +9,20 @@ internal static class EventExpiry
     // Keeps one sweep from flooding the Raft log. The next sweep deletes the rest.
     private const int DeletesMax = 1000;
 
+    private static readonly TimeSpan ClockSkewMax = TimeSpan.FromMinutes(10);
+
     public static Plan Sweep(World world, TimeSpan lifetime)
     {
         var plan = new Plan();
-        foreach (var old in world.All<Event>().Where(item => world.Now - LastOf(item) > lifetime).Take(DeletesMax))
-        {
-            plan.Delete(old);
-        }
+        var expired = world.All<Event>().Where(item => world.Now - LastOf(item, world.Now) > lifetime);
+        foreach (var old in expired.Take(DeletesMax)) plan.Delete(old);
 
         // The limit was reached, so more may remain. Sweep again soon.
         return plan.Steps.Count == DeletesMax ? plan.RequeueAfter(TimeSpan.FromSeconds(1)) : plan;
     }
 
-    private static DateTimeOffset LastOf(Event item) =>
-        item.LastTimestamp ?? item.EventTime ?? item.Metadata.CreationTimestamp;
+    // A time in the future would keep the event until then, so the server's own time replaces it.
+    private static DateTimeOffset LastOf(Event item, DateTimeOffset now) =>
+        (item.LastTimestamp ?? item.EventTime) is { } last && last <= now + ClockSkewMax
+            ? last : item.Metadata.CreationTimestamp;
 }

@@ -36,14 +36,21 @@ internal static class NamespaceContent
         return plan;
     }
 
-    /// <summary>Reports in the namespace's conditions which objects remain, and why.</summary>
+    /// <summary>Returns the objects that were already terminating, or whose deletion failed.</summary>
     /// <param name="content">The objects as listed before <see cref="DeleteAll"/> was executed.</param>
+    public static IEnumerable<ResourceObject> Remaining(
+        IReadOnlyList<ResourceObject> content, IReadOnlyList<PlanOutcome.Rejected> rejected)
+    {
+        var failed = rejected.Select(outcome => outcome.Subject).ToHashSet();
+        return content.Where(item => failed.Contains(item.Key) || Lineage.Read(item.Content.Span).IsBeingDeleted);
+    }
+
+    /// <summary>Reports in the namespace's conditions which objects remain, and why.</summary>
+    /// <param name="remaining">See <see cref="Remaining"/>.</param>
     /// <param name="rejected">The deletions that failed.</param>
-    public static Plan Report(Namespace @namespace, IReadOnlyList<ResourceObject> content,
+    public static Plan Report(Namespace @namespace, IReadOnlyList<ResourceObject> remaining,
         IReadOnlyList<PlanOutcome.Rejected> rejected, DateTimeOffset now)
     {
-        var remaining = content.Select(item => (Item: item, Lineage: Lineage.Read(item.Content.Span))).ToList();
-        var failed = rejected.Select(outcome => outcome.Subject).ToHashSet();
         var conditions = @namespace.Status.Conditions;
         conditions = Set(conditions, "NamespaceDeletionDiscoveryFailure", false, "ResourcesDiscovered",
             "All resources successfully discovered", now);
@@ -55,11 +62,9 @@ internal static class NamespaceContent
                     + $"{first.Subject.Resource.QualifiedName} \"{first.Subject.Name}\": {first.Status.Message}", now)
             : Set(conditions, "NamespaceDeletionContentFailure", false, "ContentDeleted",
                 "All content successfully deleted, may be waiting on finalization", now);
-        // Omit objects whose deletion was only just requested. Report those that were already terminating or failed to
-        // delete.
-        var waiting = remaining.Where(pair => pair.Lineage.IsBeingDeleted || failed.Contains(pair.Item.Key)).ToList();
-        conditions = SetRemaining(conditions, waiting.Select(pair => pair.Item), now);
-        conditions = SetFinalizers(conditions, waiting.SelectMany(pair => pair.Lineage.Finalizers), now);
+        conditions = SetRemaining(conditions, remaining, now);
+        var finalizers = remaining.SelectMany(item => Lineage.Read(item.Content.Span).Finalizers);
+        conditions = SetFinalizers(conditions, finalizers, now);
         return new Plan().SetStatus(
             @namespace, @namespace with { Status = @namespace.Status with { Conditions = conditions } });
     }

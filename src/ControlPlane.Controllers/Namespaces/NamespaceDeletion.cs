@@ -18,6 +18,9 @@ internal sealed class NamespaceDeletion : KeyedController<string>
 {
     private const string OwnFinalizer = "kubernetes";
 
+    // Deleting a namespace is the remedy for a server that is short of memory, so only one page is in progress.
+    private const int PageSize = 500;
+
     // Pods take seconds to terminate, so polling more often is pointless.
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
@@ -53,35 +56,45 @@ internal sealed class NamespaceDeletion : KeyedController<string>
 
         // Pods go first, as in Kubernetes: until they have stopped, they need their NetworkPolicies and accounts.
         var pods = await ListAsync(Pod.Resource, key, cancellationToken);
-        var content = pods.Any(NamespaceContent.DelaysOthers) ? pods : await ListAllAsync(key, cancellationToken);
-        if (content.Count == 0)
+        var kinds = pods.Any(NamespaceContent.DelaysOthers) ? [Pod.Resource] : await KindsAsync(cancellationToken);
+        var remaining = new List<ResourceObject>();
+        var rejected = new List<PlanOutcome.Rejected>();
+        var isEmpty = true;
+        foreach (var kind in kinds)
+        {
+            var content = kind == Pod.Resource ? pods : await ListAsync(kind, key, cancellationToken);
+            if (content.Count == 0) continue;
+            isEmpty = false;
+
+            // The cache may lack that the namespace was created again. The content would then be the new one's.
+            var current = await Context.Client.FindAsync<Namespace>(null, key, cancellationToken);
+            if (current?.Metadata.Uid != @namespace.Metadata.Uid) return SyncResult.Done();
+            foreach (var page in content.Chunk(PageSize))
+            {
+                var plan = NamespaceContent.DeleteAll(page);
+                var outcomes = await _executor.ExecutePerObjectAsync(plan, cancellationToken);
+                var denials = outcomes.OfType<PlanOutcome.Rejected>().ToList();
+                rejected.AddRange(denials);
+                remaining.AddRange(NamespaceContent.Remaining(page, denials));
+            }
+        }
+
+        if (isEmpty)
         {
             await FinalizeAsync(key, cancellationToken);
             return SyncResult.Done();
         }
 
-        // The cache may lack that the namespace was removed and created again. The content would then be the new one's.
-        var current = await Context.Client.FindAsync<Namespace>(null, key, cancellationToken);
-        if (current?.Metadata.Uid != @namespace.Metadata.Uid) return SyncResult.Done();
-        var outcomes = await _executor.ExecutePerObjectAsync(NamespaceContent.DeleteAll(content), cancellationToken);
-        var rejected = outcomes.OfType<PlanOutcome.Rejected>().ToList();
         foreach (var denial in rejected) Context.Logger.Rejected(Name, denial.Subject, denial.Status.Message);
-        var report = NamespaceContent.Report(@namespace, content, rejected, Context.Time.GetUtcNow());
+        var report = NamespaceContent.Report(@namespace, remaining, rejected, Context.Time.GetUtcNow());
         Context.ReportRejection(Name, ObjectOf(key), await _executor.ExecuteAsync(report, cancellationToken));
         return rejected.Count > 0 ? SyncResult.Failed() : SyncResult.Done(PollInterval);
     }
 
-    private async Task<IReadOnlyList<ResourceObject>> ListAllAsync(
-        string @namespace, CancellationToken cancellationToken)
+    private async Task<List<ResourceDescriptor>> KindsAsync(CancellationToken cancellationToken)
     {
-        var content = new List<ResourceObject>();
         var custom = await CustomKindInformers.ReadAsync(Context.Client, cancellationToken);
-        foreach (var kind in _kinds.Concat(custom.Where(kind => kind.IsNamespaced)))
-        {
-            content.AddRange(await ListAsync(kind, @namespace, cancellationToken));
-        }
-
-        return content;
+        return [.. _kinds, .. custom.Where(kind => kind.IsNamespaced)];
     }
 
     private async Task<IReadOnlyList<ResourceObject>> ListAsync(

@@ -13,6 +13,7 @@ internal static class ImageRules
     [
         new("lost-blobs", DoctorCheck.Images, Lost, (_, _) => true),
         SurveyRule.OfServers("registry-quota", DoctorCheck.Images, NearQuota),
+        SurveyRule.OfServers("registry-share", DoctorCheck.Images, NearShare),
         new("missing-blobs", DoctorCheck.Images, Missing, HasReported),
     ];
 
@@ -30,16 +31,26 @@ internal static class ImageRules
 
     private static IEnumerable<Symptom> NearQuota(ClusterSurvey survey)
     {
-        var shares = survey.ServerMetrics.SelectMany(page => page.Series("controlplane_registry_quota_used_ratio"));
-        foreach (var (quota, share) in shares.OrderByDescending(one => one.Value).DistinctBy(one => one.Label))
+        var used = survey.ServerMetrics.SelectMany(page => page.Series("controlplane_registry_quota_used_ratio"))
+            .Where(one => one.Label == "total").Max(one => (double?)one.Value);
+        if (used is not > 0.8) yield break;
+        yield return new("the registry", $"uses {used:P0} of its quota for images",
+            "raise --registry-quota, or run `controlplane app prune --keep N` and delete unused tags")
         {
-            if (share <= 0.8) continue;
-            var user = quota == "total" ? "the registry" : "a namespace";
-            var flag = quota == "total" ? "--registry-quota" : "--registry-namespace-quota";
-            yield return new(user, $"uses {share:P0} of its quota for images",
-                $"raise {flag}, or run `controlplane app prune --keep N` and delete unused tags")
+            Key = "total",
+        };
+    }
+
+    private static IEnumerable<Symptom> NearShare(ClusterSurvey survey)
+    {
+        var shares = survey.ServerMetrics.SelectMany(page => page.Series("controlplane_registry_share_used_ratio"));
+        foreach (var (name, used) in shares.OrderByDescending(one => one.Value).DistinctBy(one => one.Label))
+        {
+            if (used <= 0.8) continue;
+            yield return new($"namespace {name}", $"uses {Math.Min(used, 1):P0} of its share of the registry",
+                "raise --registry-namespace-quota, or run `controlplane app prune --keep N` and delete unused tags")
             {
-                Key = quota,
+                Key = name,
             };
         }
     }

@@ -125,7 +125,7 @@ internal static class ServerFlags
     public static readonly Setting<long> Quota = Table.Bytes(
         "quota",
         "Maximum total size of all keys and values, such as 4Gi. The leader's value applies to all servers "
-            + "(initially 2Gi).");
+            + "(default: a sixth of the smallest server's memory, at most 2Gi).");
 
     public static readonly Setting<long> RegistryQuota = Table.Bytes(
         "registry-quota",

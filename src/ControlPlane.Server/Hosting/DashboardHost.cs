@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Client.Yaml;
@@ -39,8 +40,9 @@ internal sealed class DashboardHost : IAsyncDisposable
         var stopping = new CancellationTokenSource();
         var login = new SharedLogouts(identity.Dashboard, store, TimeProvider.System);
         app.UseWebSockets();
-        app.UseAudit(api.Audit, "dashboard",
-            session => login.IdentityOf(session) is { } user ? DashboardLogin.CallerOf(user) : null);
+        Caller? CallerOf(string token) => login.IdentityOf(token) is { } user ? DashboardLogin.CallerOf(user) : null;
+        app.UseAudit(api.Audit, "dashboard", CallerOf);
+        app.UseStreamLimit(api.Streams, CallerOf);
         app.UseRouting();
         app.MapDashboard(
             new(api.Client, api.Logs, () => api.Kinds, document => YamlDocuments.Write(document, sortKeys: false),

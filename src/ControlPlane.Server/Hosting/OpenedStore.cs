@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using ControlPlane.ApiServer.Storage;
 using ControlPlane.Client.Logging;
 using ControlPlane.Etcd.Client;
 using ControlPlane.Replica;
@@ -58,12 +59,13 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
 
         var peerListen = settings.Find(ServerFlags.PeerListen);
         var join = settings.Find(ServerFlags.Join);
+        var directory = Path.Combine(settings.DataDirectory, "store");
         try
         {
             var defaults = new ReplicaOptions
             {
                 Name = settings.Name,
-                DataDirectory = Path.Combine(settings.DataDirectory, "store"),
+                DataDirectory = directory,
                 InitialCluster = settings.Find(ServerFlags.InitialCluster) ?? (join is null
                     ? [new PeerAddress(settings.Name, peerListen ?? "127.0.0.1:0")] : []),
                 RecordPath = Path.Combine(settings.DataDirectory, MemberRecord.FileName),
@@ -77,6 +79,9 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
                 Logger = log,
                 ReserveSegments = 4,
                 QuotaBytes = settings.FindValue(ServerFlags.Quota),
+                Fatal = error => Environment.FailFast(
+                    error is OutOfMemoryException ? MemoryAdvice.For(directory, ServerMemory.HeapBytes) : error.Message,
+                    error),
             };
             var snapshotEntries = settings.Get(ServerFlags.SnapshotEntries);
             return await ReplicaHost.OpenAsync(defaults with
@@ -92,6 +97,10 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
         catch (UnusableDataDirectoryException unusable)
         {
             throw new UserException(unusable.Message);
+        }
+        catch (OutOfMemoryException)
+        {
+            throw new UserException(MemoryAdvice.For(directory, ServerMemory.HeapBytes));
         }
         catch (SocketException taken)
         {

@@ -5,6 +5,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.ApiServer.Storage;
 using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Backups.Volumes;
@@ -166,6 +167,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 }
 
                 await server.WaitUntilReadyAsync(log, cancellationToken);
+                await server.StartDefaultQuotaAsync(settings, log.For("store"), cancellationToken);
                 server.CertifyPublicHosts(settings.Advertise ?? $"{settings.Listen}");
 
                 // Pods verify the cluster IP, and a server that has joined or was restored may lack the range's flag.
@@ -212,6 +214,15 @@ internal sealed class ServerHost : IAsyncDisposable
 
         NotificationTarget? FindTarget() => _backups.Configuration.IsHeld() ? null
             : NotificationTarget.Of(_api.FindLocally(NotificationTarget.Key)?.Deserialize(Secret.TypeInfo));
+    }
+
+    private async Task StartDefaultQuotaAsync(ServerSettings settings, ConsoleLog log, CancellationToken stop)
+    {
+        if (_opened.Member is not { } member) return;
+        var quota = new DefaultQuota(
+            member, ServerMemory.HeapBytes, settings.Has(ServerFlags.Quota), () => _api.Shares.UsedBytes, log);
+        await quota.SyncAsync(stop);
+        _tasks.Every("default-quota", DefaultQuota.Interval, quota.SyncAsync);
     }
 
     private void StartGcTasks()

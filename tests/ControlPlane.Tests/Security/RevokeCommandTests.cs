@@ -62,7 +62,8 @@ public sealed class RevokeCommandTests : IDisposable
             map.ObjectOrNew("data")["a"] = new string('a', size);
             try
             {
-                await client.CreateAsync(ConfigMap.Resource, "default", JsonBytes.Of(map), WriteQuery.Default, default);
+                await client.CreateAsync(
+                    ConfigMap.Resource, "kube-system", JsonBytes.Of(map), WriteQuery.Default, default);
             }
             catch (ApiException full) when (full.Status.Code == 507)
             {

@@ -27,6 +27,15 @@ public sealed class ExpiryTests
     }
 
     [Fact]
+    public void An_event_from_the_future_expires_an_hour_after_its_creation()
+    {
+        AddEvent("future", "2099-01-01T00:00:00Z");
+        var lifetime = TimeSpan.FromHours(1);
+        Assert.Empty(EventExpiry.Sweep(new ApiWorld(_api, _time.GetUtcNow().AddMinutes(59)), lifetime).Steps);
+        Assert.Single(EventExpiry.Sweep(new ApiWorld(_api, _time.GetUtcNow().AddMinutes(61)), lifetime).Steps);
+    }
+
+    [Fact]
     public void A_lease_is_deleted_if_it_has_no_node_and_is_not_renewed()
     {
         AddLease("kube-node-lease", "fresh", "2025-12-31T23:59:00Z");

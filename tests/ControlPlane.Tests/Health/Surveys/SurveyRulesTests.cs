@@ -64,6 +64,11 @@ public sealed class SurveyRulesTests
         "claim a/b has no backup schedule, and no backup of the last week", false)]
     [InlineData("controlplane_registry_quota_used_ratio{quota=\"total\"} 0.85",
         "the registry uses 85 % of its quota for images", false)]
+    [InlineData("controlplane_registry_share_used_ratio{namespace=\"shop\"} 0.85",
+        "namespace shop uses 85 % of its share of the registry", false)]
+    [InlineData("controlplane_store_share_used_ratio{namespace=\"shop\"} 1.1\n"
+        + "controlplane_store_largest_kind_bytes{kind=\"shop/jobs.batch\"} 9",
+        "namespace shop uses 100 % of its share of the store, most of it for jobs.batch", true)]
     public void A_bad_value_is_reported(string sample, string problem, bool isError) =>
         Assert.Equal((problem, isError), Check(sample).Select(found => (found.Problem, found.IsError)).First());
 
