@@ -167,8 +167,12 @@ internal sealed class HostAgentBuilder(
         });
         runner.OnCommitted += recorder.Observe;
         components.Add(new ProxyHistoryCopier(history, runner, _data, tasks));
+        var kept = new VolumeDirectories(_data).Kept;
         var evictions = new EvictionManager(
-            runner, runtime, meter, retention, _data, options.FreeMinBytes, tasks, _time, _logger);
+            runner, runtime, meter, retention, _data, options.FreeMinBytes, tasks, _time, _logger)
+        {
+            KeptVolumes = components.Add(new KeptVolumeCollector(kept, host.Journal.RecordNodeWarning, tasks, _time)),
+        };
 
         // After the recorder, which loads the history that the first forecast reads.
         var reclaim = components.Add(new ReclaimManager(runner, runtime, meter.History, _data, host.Info.Capacity(),

@@ -8,6 +8,7 @@ using ControlPlane.Agent.Results;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.Images.Layers;
@@ -55,6 +56,12 @@ internal sealed class VolumeTransfers(
                 return session.Progress with { Digest = "" };
             }
 
+            if (request.VolumeOperation is KeptVolume.List or KeptVolume.Export or KeptVolume.Erase)
+            {
+                var keptDigest = await ServeKeptAsync(session, request);
+                return session.Progress with { Digest = keptDigest };
+            }
+
             var volume = (await client.GetAsync(new(PersistentVolume.Resource, null, request.Volume!), session.Stop))
                 .As<PersistentVolume>();
             var path = directories.PathOf(volume);
@@ -79,6 +86,30 @@ internal sealed class VolumeTransfers(
             // Whatever the error, the leader must get it.
             return session.Progress with { Error = failure.Message };
         }
+    }
+
+    private async Task<string> ServeKeptAsync(Session session, SessionRequest request)
+    {
+        var volumes = directories.Kept;
+        if (request.VolumeOperation == KeptVolume.List)
+        {
+            using var list = new MemoryStream(KeptVolumes.Serialize(volumes.List()));
+            await session.Channel.SendArchiveAsync(list, session.Stop);
+            return "";
+        }
+
+        var kept = volumes.Get(request.Volume!);
+        if (request.VolumeOperation == KeptVolume.Erase)
+        {
+            await Task.Run(() => volumes.Erase(kept), session.Stop);
+            return "";
+        }
+
+        var digest = await ExportAsync(session, volumes.PathOf(kept), ".");
+
+        // Throws if an erasure has begun meanwhile, which has taken files from the archive.
+        volumes.Get(kept.Id);
+        return digest;
     }
 
     private static bool ExportsResult(SessionRequest request) =>
@@ -121,9 +152,12 @@ internal sealed class VolumeTransfers(
         using var directory = VolumeArchiver.OpenBelow(volume, subPath);
         var path = $"/proc/self/fd/{directory.DangerousGetHandle()}";
         var digest = "";
+
+        // The leader chooses the size of an upload's parts from it, before the first one.
+        session.TotalBytes = await Task.Run(() => DiskUsage.Of(path), session.Stop);
+        await session.Channel.SendAsync(session.Progress, session.Stop);
         await StreamPipe.RunAsync(async output => digest = await OnThreadAsync(() =>
         {
-            session.TotalBytes = DiskUsage.Of(path);
             using var gzip = new GZipStream(output, CompressionLevel.Fastest, leaveOpen: true);
             return VolumeArchiver.Write(path, gzip, session.Advance, root: volume, session.Missed, staging);
         }), input => session.Channel.SendArchiveAsync(input, session.Stop));

@@ -2,6 +2,7 @@ using ControlPlane.Agent.History;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using Microsoft.Extensions.Logging;
@@ -34,6 +35,8 @@ internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IU
 
     // Choosing a victim reads every process of the host, so a search that found none is not repeated at once.
     private static readonly TimeSpan SearchInterval = TimeSpan.FromMilliseconds(500);
+
+    public required KeptVolumeCollector KeptVolumes { get; init; }
 
     // The previous victim has not released its resources yet.
     private bool IsEvicting => runner.Actors.Any(actor => actor.State is { IsEvicted: true, IsOver: false });
@@ -82,18 +85,30 @@ internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IU
     {
         if (IsEvicting) return;
         var disk = new DriveInfo(Path.GetFullPath(data));
+        var largest = KeptVolumes.Reclaim(ReadScratchBytes);
         if (logs.TryReclaim(() => disk.AvailableFreeSpace < freeMinBytes.Disk || Inodes.Of(data).AreLow)) return;
         if (disk.AvailableFreeSpace < freeMinBytes.Disk)
         {
             var external = await ReadExternalBytesAsync(cancellationToken);
-            Evict("ephemeral-storage", StopCause.DiskShort,
-                uid => new PodDirectory(data, uid).UsedBytes() + external.GetValueOrDefault(uid));
+            bool MustGiveWay(string uid) => largest is null || runner.Find(uid)?.Pod.Metadata.Namespace == largest;
+            var hasVictim = Evict("ephemeral-storage", StopCause.DiskShort, uid =>
+                MustGiveWay(uid) ? new PodDirectory(data, uid).UsedBytes() + external.GetValueOrDefault(uid) : 0);
+            if (!hasVictim && largest is not null) KeptVolumes.ReclaimOne();
         }
         else if (Inodes.Of(data) is { AreLow: true, Free: < FreeInodesMin } inodes)
         {
-            EvictForInodes(inodes);
+            if (largest is null) EvictForInodes(inodes);
+            else KeptVolumes.ReclaimOne();
         }
     }
+
+    // Pods take nothing from volumes that have a disk of their own.
+    private List<(string Namespace, long Bytes)> ReadScratchBytes() =>
+        !Inodes.AreShared(data, new VolumeDirectories(data).Root) ? [] :
+        [
+            .. from actor in Candidates()
+               select (actor.Pod.Metadata.Namespace!, new PodDirectory(data, actor.Uid).UsedBytes()),
+        ];
 
     /// <returns>The size of containerd's writable layers, by pod UID.</returns>
     private async Task<Dictionary<string, long>> ReadExternalBytesAsync(CancellationToken cancellationToken)
@@ -137,7 +152,7 @@ internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IU
         runner.Find(uid) is { } actor ? new PodMemory(data, actor.Pod).VolumeBytes : 0;
 
     // Among pods that exceed their request, pick the lowest priority, then the lowest rank, then the largest excess.
-    private void Evict(string resource, StopCause cause, Func<string, long> usedBytes)
+    private bool Evict(string resource, StopCause cause, Func<string, long> usedBytes)
     {
         var excesses = new List<(PodActor Actor, long Bytes)>();
         var running = Candidates();
@@ -147,9 +162,10 @@ internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IU
             .OrderBy(excess => excess.Actor.Pod.Spec.Priority ?? 0)
             .ThenBy(excess => RankOf(excess.Actor.Pod))
             .ThenByDescending(excess => excess.Bytes).FirstOrDefault();
-        if (victim is null) return;
+        if (victim is null) return false;
         logger.LogWarning("low on {Resource}: evicting pod {Namespace}/{Name}, {Size} MiB over its request",
             resource, victim.Pod.Metadata.Namespace, victim.Pod.Metadata.Name, excessBytes >> 20);
         runner.Evict(victim, cause);
+        return true;
     }
 }

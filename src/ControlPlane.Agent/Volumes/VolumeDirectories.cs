@@ -6,16 +6,20 @@ namespace ControlPlane.Agent.Volumes;
 
 /// <summary>
 /// Manages the directories of local persistent volumes, <c>&lt;data&gt;/volumes/&lt;volume&gt;/</c>. They survive pod,
-/// agent and host restarts, until their claim is deleted.
+/// agent and host restarts, and are kept for some days after their claim is deleted.
 /// </summary>
 /// <param name="data">The agent's data directory.</param>
 internal sealed class VolumeDirectories(string data)
 {
     private const UnixFileMode OwnerOnly = AtomicFile.OwnerOnly | UnixFileMode.UserExecute;
 
+    private const long FullDiskFreeBytes = 1 << 20;
+
     private readonly VolumeRecords _records = new(Path.GetFullPath(data));
 
     public string Root { get; } = Path.Combine(Path.GetFullPath(data), "volumes");
+
+    public KeptVolumes Kept => new(Root);
 
     /// <summary>Returns the names of all directories, which are the handles of their volumes.</summary>
     public IEnumerable<string> Names() => !Directory.Exists(Root) ? []
@@ -125,23 +129,47 @@ internal sealed class VolumeDirectories(string data)
         File.SetUnixFileMode(path, (UnixFileMode)0x1ff);
     }
 
-    /// <summary>Deletes a volume's directory and its side files. Can be repeated after a failure.</summary>
-    public void Remove(PersistentVolume volume)
+    /// <summary>
+    /// Moves a volume's data to <see cref="Kept"/>, unless it is disposable, and deletes its side files. Can be
+    /// repeated after a failure.
+    /// </summary>
+    /// <returns>False if the data was erased, because the disk has no space even for its record.</returns>
+    public bool Remove(PersistentVolume volume, DateTimeOffset now)
     {
         var path = PathOf(volume);
 
         // A restored cluster can undo a move that has succeeded. The copy is then the only one, and stays as an orphan.
         var isUncommitted = volume.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.Replaces) == true;
-        if (isUncommitted && File.Exists(UseMarkOf(path))) return;
+        if (isUncommitted && File.Exists(UseMarkOf(path))) return true;
         RecursiveDelete.Delete(StagingOf(path).Partial);
         RecursiveDelete.Delete(StagingOf(path).Complete);
 
         // A container with Bidirectional propagation may have left other file systems mounted here.
         MountTable.UnmountBelow(path);
         ProjectQuota.Limit(path, 0);
+
+        // The source of an uncommitted copy still has the data.
+        var hasData = Directory.Exists(path) && Directory.EnumerateFileSystemEntries(path).Any();
+        var isSafe = !hasData || isUncommitted || volume.IsDisposable || TryKeep(volume, path, now);
         RecursiveDelete.Delete(path);
         RecursiveDelete.Delete(UseMarkOf(path));
         _records.Forget(volume);
+        return isSafe;
+    }
+
+    private bool TryKeep(PersistentVolume volume, string path, DateTimeOffset now)
+    {
+        try
+        {
+            Kept.Keep(volume, path, now);
+            return true;
+        }
+        catch (IOException)
+            when (new DriveInfo(Root).AvailableFreeSpace < FullDiskFreeBytes
+                || Inodes.Of(Root) is { AreLow: true, Free: 0 })
+        {
+            return false;
+        }
     }
 
     private string UseMarkOf(string path) => Path.Combine(Root, $".{Path.GetFileName(path)}.used");

@@ -10,7 +10,7 @@ namespace ControlPlane.Agent.Volumes;
 
 /// <summary>
 /// Compares the volumes on this agent's nodes with their directories. Records in a volume's status that its directory
-/// was created. Deletes the directory of a deleted volume and records that too, which lets the control plane finish the
+/// was created. Removes the directory of a deleted volume and records that too, which lets the control plane finish the
 /// deletion. Reports directories that have no volume.
 /// </summary>
 internal sealed class VolumeManager : IAgentComponent
@@ -146,7 +146,13 @@ internal sealed class VolumeManager : IAgentComponent
         var volume = current.As<PersistentVolume>();
         if (!IsToBeRemoved(volume)) return;
         _directories?.Record(volume);
-        _directories?.Remove(volume);
+        if (_directories?.Remove(volume, _time.GetUtcNow()) == false)
+        {
+            var claim = $"{volume.Spec.ClaimRef?.Namespace}/{volume.Spec.ClaimRef?.Name}";
+            _journal.RecordNodeWarning(
+                "KeptVolumeErased", $"The disk is full, so the deleted claim {claim} was erased");
+        }
+
         await SetReasonAsync(current, PersistentVolume.DirectoryRemoved, cancellationToken);
     }
 

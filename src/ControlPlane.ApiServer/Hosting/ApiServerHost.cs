@@ -408,7 +408,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new JobResultsEndpoint(pipeline, sessions),
             new TaskFilesEndpoint(pipeline, new JobResultsEndpoint(pipeline, sessions)),
             new TrafficEndpoint(pipeline),
-            new BackupHistoryEndpoint(options.BackupHistories),
+            new BackupHistoryEndpoint(options.BackupHistories, options.EraseKeptVolume),
             new DiscoveryEndpoint(pipeline.Context.Kinds, () => aggregator.Services.Remote, address),
             new ServerEndpoint(
                 options, store, pipeline.Feeds, pipeline.Context.Staleness, bootstrap, metrics,

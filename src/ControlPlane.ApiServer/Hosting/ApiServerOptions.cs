@@ -77,6 +77,8 @@ public sealed record ApiServerOptions
 
     internal BackupHistoryReader BackupHistories { get; init; } = (_, _, _) => throw ApiErrors.NotServed();
 
+    internal KeptVolumeEraser EraseKeptVolume { get; init; } = (_, _, _) => throw ApiErrors.NotServed();
+
     /// <summary>The CORS origins that may use the live streams, such as <c>https://board.example.com</c>.</summary>
     public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];
 

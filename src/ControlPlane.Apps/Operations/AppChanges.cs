@@ -230,6 +230,7 @@ internal static partial class AppChanges
         await volumes.WaitForDeletionAsync(stop);
         app.Terminal.Out.WriteLine(keys.Count > 0 ? $"Destroyed {store.Name}"
             : throw new UserException($"there is no app \"{store.Name}\"; see `controlplane app list`"));
+        DatabaseDestruction.PrintKeptNotice(app, keys);
     }
 
     private static async Task PrintDifferencesAsync(

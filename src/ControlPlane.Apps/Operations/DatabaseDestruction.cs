@@ -3,7 +3,6 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
-using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
@@ -52,9 +51,18 @@ internal static class DatabaseDestruction
             ProcessFollower.PollInterval * 2, app.Timeout, TimeProvider.System, stop);
         app.Terminal.Out.WriteLine(isGone ? $"Destroyed {engine.Name} of {store.Name}"
             : $"The claim is deleted once pod/{name}-0 has stopped");
+        PrintKeptNotice(app, keys);
 
         bool IsPart(ResourceObject one) =>
             one.ToDocument().Text("metadata", "labels", AppLabels.Database) == engine.Name;
+    }
+
+    /// <summary>Prints where the data of the deleted claims is, if there were any.</summary>
+    public static void PrintKeptNotice(AppSession app, List<ResourceKey> deleted)
+    {
+        if (!deleted.Exists(key => key.Resource == PersistentVolumeClaim.Resource)) return;
+        app.Terminal.Error.WriteLine($"Nodes keep the data of local claims for {KeptVolume.RetentionDays} days, unless "
+            + $"it is disposable; see: controlplane backup histories -n {app.Store.Namespace}");
     }
 
     /// <summary>Adds the app's DatabaseServers, and removes the objects of one that is not only its own.</summary>
@@ -106,11 +114,10 @@ internal static class DatabaseDestruction
     /// <summary>
     /// Disconnects the clients of the app's PostgreSQL, and archives their last commits. A failure of that only warns.
     /// </summary>
-    /// <param name="doomed">What the caller deletes next. Warns of its claims without a safe backup.</param>
+    /// <param name="doomed">What the caller deletes next.</param>
     public static async Task FlushBeforeDestroyAsync(
         AppSession app, ReleaseLock held, List<ResourceKey> doomed, CancellationToken stop)
     {
-        await WarnOfUnsafeBackupsAsync(app, doomed, stop);
         var store = app.Store;
         var engine = DatabaseEngine.Postgres;
         var key = store.KeyOf(StatefulSet.Resource, DatabaseObjects.NameOf(store.Name, engine));
@@ -135,17 +142,6 @@ internal static class DatabaseDestruction
         {
             await database.RunOrWarnAsync("disconnect", "clients may still be connected", DisconnectTimeout, stop);
             await database.FlushAsync(stop);
-        }
-    }
-
-    private static async Task WarnOfUnsafeBackupsAsync(AppSession app, List<ResourceKey> doomed, CancellationToken stop)
-    {
-        foreach (var key in doomed.Where(key => key.Resource == PersistentVolumeClaim.Resource))
-        {
-            var claim = await app.Store.Client.FindAsync<PersistentVolumeClaim>(key.Namespace, key.Name, stop);
-            if (claim?.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.BackupUnsafe) != true) continue;
-            app.Terminal.Error.WriteLine($"warning: the backups of {key.Name} are not safe, so the claim "
-                + $"{key.Name}.deleted-TIME will keep its data for {PreviousClaim.RetentionDays} days");
         }
     }
 }

@@ -49,7 +49,7 @@ internal sealed class DatabaseRestore(DatabaseSession database, CancellationToke
         };
         var isLater = History?.Version > DatabaseClaimName.Parse(database.Claim)?.Version;
         var notice = new ReplacementNotice(App.Cluster, database.Claim, App.Terminal);
-        if (!isLater) await notice.PrintBeforeAsync(isUndo: backup is null, stop);
+        if (!isLater) await notice.BeginAsync(stop);
         await confirm();
         try
         {

@@ -81,7 +81,8 @@ internal sealed class VolumeDestruction(ReleaseContext context, ReleaseLock held
         var claim = backup.Spec.Claim;
         var name = backup.Metadata.Name;
         var status = backup.Status;
-        if (status.Phase == VolumeCopyPhase.Succeeded && !VolumeCopyMessage.IsIncomplete(status.Message))
+        var outcome = BackupOutcome.Of(status);
+        if (status.Phase == VolumeCopyPhase.Succeeded && outcome == BackupOutcome.Stored)
         {
             if (status.Message is [_, ..]) context.Error.WriteLine($"warning: volumebackup/{name}: {status.Message}");
             context.Out.WriteLine($"Backed up {claim}. To get it back, deploy the app, and run: "
@@ -90,15 +91,15 @@ internal sealed class VolumeDestruction(ReleaseContext context, ReleaseLock held
             return true;
         }
 
-        var isImpossible = !isLocal || VolumeCopyMessage.IsOff(status.Message);
+        var isImpossible = !isLocal || outcome == BackupOutcome.NoStorage;
         if (status.Phase == VolumeCopyPhase.Failed && isImpossible && !hasWorked)
         {
-            WarnOfNoBackup(claim, status.Message);
+            if (!isLocal) WarnOfNoBackup(claim, status.Message);
             return true;
         }
 
         WarnOfKept(claim, status.CompletionTime is null ? $"volumebackup/{name} has not finished yet"
-            : $"its last backup did not work ({status.Message})");
+            : $"its last backup did not work ({status.Message ?? "it is not known to be complete"})");
         return false;
     }
 

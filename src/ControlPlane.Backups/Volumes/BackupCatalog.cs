@@ -22,7 +22,8 @@ internal sealed class BackupCatalog(VolumeBackupSettings settings, BackupOwner o
     public Task<List<string>> ListDirectoriesAsync() => ListAsync(ClaimBackups.Root);
 
     /// <summary>Returns the directories that a namespace may read, whether or not they exist.</summary>
-    public async Task<List<string>> DirectoriesOfAsync(IResourceClient client, Namespace team)
+    public static async Task<List<string>> DirectoriesOfAsync(
+        IResourceClient client, Namespace team, CancellationToken stop)
     {
         var granted = GrantsOf((await client.FindAsync(GrantsKey, stop))?.ToDocument(), team);
         var valid = granted.Where(name => !name.StartsWith('.') && !name.Contains('/'));

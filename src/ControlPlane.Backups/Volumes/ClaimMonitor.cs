@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -16,7 +17,7 @@ using ControlPlane.Health.Surveys;
 
 namespace ControlPlane.Backups.Volumes;
 
-/// <summary>Starts scheduled backups, keeps and expires earlier data, and reports claims on lost nodes.</summary>
+/// <summary>Starts scheduled backups, marks volumes, expires earlier data, and reports claims on lost nodes.</summary>
 internal sealed class ClaimMonitor(ControllerContext context)
 {
     private const int FailedBackupsMax = 3;
@@ -30,17 +31,26 @@ internal sealed class ClaimMonitor(ControllerContext context)
     private readonly Informer _restores = context.Informers.For(VolumeRestore.Resource);
     private readonly Informer _nodes = context.Informers.For(Node.Resource);
     private readonly Informer _pods = context.Informers.For(Pod.Resource);
+    private readonly Informer _namespaces = context.Informers.For(Namespace.Resource);
     private Dictionary<(string Uid, string Subject), TimeSpan> _warnedAt = [];
 
-    public Informer[] Informers => [_claims, _volumes, _backups, _restores, _nodes, _pods];
+    public Informer[] Informers => [_claims, _volumes, _backups, _restores, _nodes, _pods, _namespaces];
+
+    /// <summary>Applies the <see cref="VolumeMarks"/> to the volume of each claim.</summary>
+    public Task MarkVolumesAsync(TaskSupervisor tasks) =>
+        tasks.ForEachAsync(VolumeCopyController.Component, _claims.Cache.All(), item => item.Name, async item =>
+        {
+            var claim = item.As<PersistentVolumeClaim>();
+            var volume = _volumes.Cache.Get(null, claim.Spec.VolumeName ?? "")?.As<PersistentVolume>();
+            var team = _namespaces.Cache.Get(null, item.Namespace!)?.As<Namespace>();
+            if (volume is null || team is null || VolumeMarks.PatchFor(volume, claim, team) is not { } patch) return;
+            await context.Client.MergePatchAsync(volume.ToKey(), patch, tasks.Stopping).OrNullIfNotFound();
+        });
 
     /// <summary>Returns the states of the bound claims that have a schedule or lack a backup.</summary>
     public async Task<List<(string Name, ScheduleState State)>> CheckAsync(
         TaskSupervisor tasks, DirectoryState directory)
     {
-        var copies = new LastCopies(context.Client, context.Time, tasks.Stopping);
-        await tasks.ForEachAsync(VolumeCopyController.Component, _volumes.Cache.All(), item => item.Name,
-            item => copies.SweepAsync(item.As<PersistentVolume>()));
         var states = new List<(string, ScheduleState)>();
         _warnedAt = _warnedAt.Where(pair => context.Time.GetUptime() - pair.Value < WarningInterval).ToDictionary();
         var byClaim = _backups.Cache.All().Select(item => item.As<VolumeBackup>())
@@ -54,7 +64,6 @@ internal sealed class ClaimMonitor(ControllerContext context)
             var node = stored?.LocalNode;
             if (node is not null) Advise(item, node, backups);
             if (node is not null) await UnmarkIfServedAsync(item, stored!, tasks.Stopping);
-            if (node is not null) await GuardAsync(copies, claim, stored!, backups, directory);
             if (claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule) is [_, ..] cron)
             {
                 var createdAt = claim.Metadata.CreationTimestamp;
@@ -128,26 +137,6 @@ internal sealed class ClaimMonitor(ControllerContext context)
 
     public void Warn(ResourceObject about, string reason, string message) => context.Events.Record(
         VolumeCopyController.Component, new(about.Key, about.Uid, null, "Warning", reason, message));
-
-    private static async Task GuardAsync(LastCopies copies, PersistentVolumeClaim claim, PersistentVolume volume,
-        IEnumerable<VolumeBackup> backups, DirectoryState directory)
-    {
-        // Whoever can create a claim can give it the name of any volume.
-        if (volume.Spec.ClaimRef?.Uid != claim.Metadata.Uid) return;
-        var last = backups.Where(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded)
-            .Where(backup => backup.Metadata.CreationTimestamp >= claim.Metadata.CreationTimestamp)
-            .MaxBy(backup => backup.Status.File, StringComparer.Ordinal);
-        var isScheduled = claim.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.BackupSchedule) == true;
-        var isOut = directory.Fault is DirectoryFault.Mount or DirectoryFault.Hung;
-        if (VolumeCopyMessage.IsUnsafe(last?.Status.Message) || (isOut && (isScheduled || last is not null)))
-        {
-            await copies.ProtectAsync(claim, volume);
-        }
-        else if (!isOut || PreviousClaim.OriginalOf(claim.Metadata.Name) is not null)
-        {
-            await copies.UnprotectAsync(claim, volume);
-        }
-    }
 
     // A host that was taken for lost has returned with its disk. The pods of a backup look ready for a while.
     private async Task UnmarkIfServedAsync(ResourceObject claim, PersistentVolume volume, CancellationToken stop)

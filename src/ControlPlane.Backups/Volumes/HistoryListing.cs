@@ -1,4 +1,6 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Backups.Clusters;
@@ -9,7 +11,7 @@ namespace ControlPlane.Backups.Volumes;
 
 /// <summary>Lists the histories for a request that is already authorized, on any server. Thread-safe.</summary>
 internal sealed class HistoryListing(BackupConfiguration configuration, BackupOwnerRecord owners,
-    BackupDirectories directories, IResourceClient client, ILogger logger)
+    BackupDirectories directories, IResourceClient client, AgentSession connect, ILogger logger)
 {
     // Each reads thousands of names, and on a hung mount blocks a thread.
     private const int ConcurrentListingsMax = 4;
@@ -49,6 +51,27 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
         }
     }
 
+    /// <inheritdoc cref="KeptCatalog.EraseAsync"/>
+    public async Task EraseAsync(string? @namespace, string id, CancellationToken stop)
+    {
+        var team = @namespace is null ? null : await client.GetAsync<Namespace>(null, @namespace, stop);
+        await new KeptCatalog(client, connect, stop).EraseAsync(team, id);
+    }
+
+    private async Task<BackupHistoryList> WithKeptAsync(
+        BackupHistoryList stored, string? @namespace, string? claim, CancellationToken stop)
+    {
+        var team = @namespace is null ? null : await client.GetAsync<Namespace>(null, @namespace, stop);
+        var (copies, silentNodes) = await new KeptCatalog(client, connect, stop).ListAsync(team);
+        var existing = (await client.ListAsync<Namespace>(ListQuery.All, stop)).ConvertAll(ClaimBackups.DirectoryOf);
+        var kept =
+            from copy in copies
+            where claim is null || DatabaseClaimName.AreRelated(claim, copy.Volume.Claim)
+            select copy.Describe() with { IsNamespaceGone = !existing.Contains(copy.Directory) };
+        ImmutableArray<string>? silent = silentNodes.Count == 0 ? null : silentNodes.ToImmutableArray();
+        return stored with { Items = [.. stored.Items, .. kept], SilentNodes = silent };
+    }
+
     private async Task<BackupHistoryList> ListInSlotAsync(
         SemaphoreSlim slots, string? @namespace, string? claim, CancellationToken stop)
     {
@@ -59,6 +82,7 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
             var owner = await owners.ReadAsync(client, stop);
             var volumes = configuration.VolumesOf(setup);
             var list = volumes is null ? new([]) : await ReadAsync(volumes, owner, @namespace, claim, stop);
+            list = await WithKeptAsync(list, @namespace, claim, stop);
             var location = configuration.ClusterOf(setup)?.Location ?? volumes?.Location;
             if ((@namespace ?? claim) is not null || location is null) return list;
             var backup = await LastBackupOfOriginalAsync(location, owner, stop);
@@ -87,7 +111,8 @@ internal sealed class HistoryListing(BackupConfiguration configuration, BackupOw
         await RequireMountAsync(settings.Location, stop);
         var catalog = new BackupCatalog(settings, owner, stop);
         var readable = @namespace is null ? await catalog.ListDirectoriesAsync()
-            : await catalog.DirectoriesOfAsync(client, await client.GetAsync<Namespace>(null, @namespace, stop));
+            : await BackupCatalog.DirectoriesOfAsync(
+                client, await client.GetAsync<Namespace>(null, @namespace, stop), stop);
         var histories = await catalog.ReadAsync(readable, claim);
         var namespaces = await client.ListAsync<Namespace>(ListQuery.All, stop);
         var existing = namespaces.Select(ClaimBackups.DirectoryOf).ToHashSet();

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
@@ -7,18 +6,6 @@ using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Controllers.PersistentVolumes;
 
 namespace ControlPlane.Backups.Volumes;
-
-/// <summary>A restore from <c>NAME.previous</c>, which swaps that data with the current one.</summary>
-/// <param name="Volume">The one that was copied, and so need not be kept.</param>
-/// <param name="IsRedo">Whether it takes back an undo.</param>
-internal sealed record RestoreUndo(string Volume, bool IsRedo)
-{
-    /// <summary>Returns null for any string but one of <see cref="ToString"/>.</summary>
-    public static RestoreUndo? Parse(string text) =>
-        text.Split(' ') is [var kind, var volume] ? new(volume, kind == "redo") : null;
-
-    public override string ToString() => $"{(IsRedo ? "redo" : "undo")} {Volume}";
-}
 
 /// <summary>Gives a volume that a restore has replaced to its <see cref="PreviousClaim"/> (ADR 200).</summary>
 internal sealed class PreviousVolumes(IResourceClient client, CancellationToken stop)
@@ -37,9 +24,8 @@ internal sealed class PreviousVolumes(IResourceClient client, CancellationToken 
         (now - PreviousClaim.KeptSince(previous)).TotalDays > PreviousClaim.RetentionDays
         && podsOfClaim.All(pod => pod.IsReady);
 
-    /// <summary>Idempotent. Each volume is bound to a claim at every moment.</summary>
-    public async Task<Outcome> KeepAsync(
-        PersistentVolumeClaim claim, PersistentVolume replaced, RestoreUndo? undo = null)
+    /// <summary>Idempotent. The agent keeps the volume of an earlier restore's claim.</summary>
+    public async Task<Outcome> KeepAsync(PersistentVolumeClaim claim, PersistentVolume replaced)
     {
         var team = claim.Metadata.Namespace;
         var name = PreviousClaim.NameOf(claim.Metadata.Name);
@@ -47,44 +33,12 @@ internal sealed class PreviousVolumes(IResourceClient client, CancellationToken 
         if (previous is not null && !PreviousClaim.IsOf(previous, claim)) return Outcome.Rejected;
         if (previous is not null && previous.Spec.VolumeName != replaced.Metadata.Name)
         {
-            if (previous.Spec.VolumeName != undo?.Volume && !await TryVacateAsync(claim, previous))
-            {
-                return Outcome.Rejected;
-            }
-
             await client.DeleteIfExistsAsync(previous, stop);
             return Outcome.Waiting;
         }
 
         var document = PreviousClaim.DocumentOf(claim, replaced.Metadata.Name);
-        if (undo is { IsRedo: false }) document["metadata"]!["annotations"]![PreviousClaim.UndoneAnnotation] = "true";
         return await TryBindAsync(team, document, replaced) ? Outcome.Kept : Outcome.Rejected;
-    }
-
-    /// <summary>Moves the volume of <c>NAME.previous</c> to a claim of its own, if there is room.</summary>
-    /// <returns>Whether <c>NAME.previous</c> may be deleted.</returns>
-    private async Task<bool> TryVacateAsync(PersistentVolumeClaim claim, PersistentVolumeClaim previous)
-    {
-        var team = claim.Metadata.Namespace;
-        if (previous.Metadata.IsBeingDeleted || previous.Spec.VolumeName is not [_, ..] name) return true;
-        var volume = await client.FindAsync<PersistentVolume>(null, name, stop);
-        if (volume is null || volume.Metadata.IsBeingDeleted) return true;
-
-        // Whoever can create claims can give this one the name of any volume.
-        var holder = volume.Spec.ClaimRef;
-        if (holder?.Namespace != team || holder?.Name != previous.Metadata.Name) return true;
-        var document = PreviousClaim.EarlierDocumentOf(claim, previous);
-        var isLost = volume.LocalNode is { } node && await client.FindAsync<Node>(null, node, stop) is null;
-        if (isLost || await TryBindAsync(team, document, volume)) return true;
-
-        // A marked volume is kept while there is room, since its host may have returned with its disk. Most likely
-        // it is empty, so it never counts as the oldest copy.
-        if (volume.IsHostLost) return true;
-        var volumes = await client.ListAsync<PersistentVolume>(ListQuery.All, stop);
-        var marked = volumes.FindAll(one => one.IsHostLost);
-        var claims = await client.ListAsync<PersistentVolumeClaim>(new(team), stop);
-        var withData = claims.Where(one => !marked.Exists(lost => lost.Metadata.Name == one.Spec.VolumeName));
-        return !PreviousClaim.IsOldest(previous, claim, withData);
     }
 
     private async Task<bool> TryBindAsync(string? team, JsonObject document, PersistentVolume volume)

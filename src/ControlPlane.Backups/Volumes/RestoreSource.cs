@@ -24,15 +24,8 @@ internal sealed class RestoreSource(VolumeOperation operation, VolumeBackupSetti
     {
         var spec = restore.Spec;
         if (spec.File is [_, ..] path) return await FindFileAsync(path);
-        var name = spec.BackupNamespace is [_, ..] other ? other : operation.Namespace;
-        var team = await _client.GetAsync<Namespace>(null, name, _stop);
-        var pinned = restore.Metadata.Annotations?.GetValueOrDefault(RecoveryTarget.NamespaceUidAnnotation);
-        if (pinned is not null && pinned != team.Metadata.Uid)
-        {
-            throw new VolumeCopyException(
-                $"namespace {name} was recreated since the source was set; remove the source, and set it again");
-        }
-
+        var team = await NamespaceOfAsync(operation, restore);
+        var name = team.Metadata.Name;
         if (RecoveryTarget.OfBackupName(spec.Backup) is { } target
             && await _client.FindAsync<VolumeBackup>(name, spec.Backup!, _stop) is null)
         {
@@ -51,6 +44,16 @@ internal sealed class RestoreSource(VolumeOperation operation, VolumeBackupSetti
         Warnings.Add(await stored.CheckAsync(_client, team, file));
         Warnings.Add(await stored.WarningIfIncompleteAsync(file));
         return backup.Status;
+    }
+
+    /// <summary>Returns the namespace whose backups a restore was authorized to read.</summary>
+    public static async Task<Namespace> NamespaceOfAsync(VolumeOperation operation, VolumeRestore restore)
+    {
+        var name = restore.Spec.BackupNamespace is [_, ..] other ? other : operation.Namespace;
+        var team = await operation.Client.GetAsync<Namespace>(null, name, operation.Stop);
+        var pinned = restore.Metadata.Annotations?.GetValueOrDefault(RecoveryTarget.NamespaceUidAnnotation);
+        return pinned is null || pinned == team.Metadata.Uid ? team : throw new VolumeCopyException(
+            $"namespace {name} was recreated since the source was set; remove the source, and set it again");
     }
 
     private async Task<VolumeCopyStatus> FindFileAsync(string path)
@@ -73,7 +76,7 @@ internal sealed class RestoreSource(VolumeOperation operation, VolumeBackupSetti
 
     private async Task<VolumeCopyStatus> FindTargetAsync(Namespace team, RecoveryTarget target)
     {
-        var readable = await _catalog.DirectoriesOfAsync(_client, team);
+        var readable = await BackupCatalog.DirectoriesOfAsync(_client, team, _stop);
         var point = (await ChoiceAsync(team, readable, target.Claim, isOwn: true)).Choose(target);
         var file = point.History.PathOf(point.Backup);
         Warnings.AddRange(point.Warnings);

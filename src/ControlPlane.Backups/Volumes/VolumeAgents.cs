@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Hosting;
 
@@ -30,6 +31,10 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
     public Task<string> ExportAsync(PersistentVolume volume, Stream archive, string? subPath = null) => RunAsync(
         volume, TransferSocket.Export,
         channel => channel.ReceiveResultAsync(archive, report => operation.Progress = report, Stop), subPath);
+
+    public Task<string> ExportAsync(KeptCopy copy, Stream archive) => RunAsync(
+        copy.Node, copy.Volume.Id, KeptVolume.Export,
+        channel => channel.ReceiveResultAsync(archive, report => operation.Progress = report, Stop));
 
     /// <summary>Also returns <see cref="TransferReport.Loss"/>.</summary>
     public async Task<(string Digest, string? Loss)> ImportAsync(PersistentVolume volume, Stream archive)
@@ -132,22 +137,26 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
         operation.Progress = operation.Progress with { DoneBytes = report.DoneBytes };
     }
 
+    private Task<string> RunAsync(
+        PersistentVolume volume, string what, Func<TransferSocket, Task<string>> use, string? subPath = null) =>
+        RunAsync(volume.LocalNode!, volume.Metadata.Name, what, use, subPath);
+
     private async Task<string> RunAsync(
-        PersistentVolume volume, string what, Func<TransferSocket, Task<string>> use, string? subPath = null)
+        string node, string volume, string what, Func<TransferSocket, Task<string>> use, string? subPath = null)
     {
         var request = new SessionRequest
         {
             Namespace = "",
             Pod = "",
             PodUid = "",
-            Volume = volume.Metadata.Name,
+            Volume = volume,
             VolumeOperation = what,
             VolumeSubPath = subPath,
         };
         try
         {
             var digest = "";
-            await ConnectAsync(volume.LocalNode!, request, async socket => digest = await use(new(socket)));
+            await ConnectAsync(node, request, async socket => digest = await use(new(socket)));
             return digest;
         }
         catch (TransferException failure)

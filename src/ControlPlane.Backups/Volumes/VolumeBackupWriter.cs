@@ -62,14 +62,13 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
             await MarkAsBaseAsync(file, DatabaseVolumes.ChainOf(volume, primary), first, await ImageOfAsync(claim));
         }
 
+        operation.Reason = operation.Progress.Missed is null ? BackupOutcome.Stored : BackupOutcome.FilesChanged;
         var message = operation.Progress.Missed is not { } missed ? cleanupProblem
-            : $"{VolumeCopyMessage.IncompletePrefix}{missed}; pause its writers, or add a backup hook";
+            : $"incomplete: {missed}; pause its writers, or add a backup hook";
         if (lackedMount || await LacksMountAsync())
         {
-            // A destroy deletes the claim as soon as this backup has ended.
-            await new LastCopies(_client, operation.Time, _stop).ProtectAsync(source, volume);
-            message = $"{message}{(message is null ? "" : "; also, ")}{VolumeCopyMessage.Unsafe}; an administrator "
-                + "finds the remedy with `controlplane doctor`";
+            message = $"{message}{(message is null ? "" : "; also, ")}this backup is not safe, because the backup "
+                + "directory lacks its mount; an administrator finds the remedy with `controlplane doctor`";
         }
 
         return new()

@@ -26,7 +26,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
     private readonly string _copyName = VolumeSwitch.CopyNameOf(operation.Item.Uid);
     private string? _file;
     private WalRecovery? _recovery;
-    private RestoreUndo? _undo;
+    private bool _isOfOtherClaim;
 
     /// <summary>Adds a warning to the result.</summary>
     public void Warn(string warning) => _warnings.Add(warning);
@@ -68,7 +68,9 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         return ResultOf(copy);
     }
 
-    public async Task<JsonObject> RestoreAsync(VolumeRestoreSpec spec, VolumeBackupSettings settings, BackupOwner owner)
+    /// <param name="openStorage">Called only for a backup, since the other sources need no storage.</param>
+    public async Task<JsonObject> RestoreAsync(
+        VolumeRestoreSpec spec, KeptCatalog kept, Func<Task<(VolumeBackupSettings, BackupOwner)>> openStorage)
     {
         var claim = await client.FindAsync<PersistentVolumeClaim>(operation.Namespace, spec.Claim, _stop);
         if (claim is null && spec.Replace == true)
@@ -83,14 +85,29 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
             return ResultOf(await client.GetAsync<PersistentVolume>(null, _copyName, _stop));
         }
 
-        if (claim is not null && await SelectsKeptAsync(spec)) return await RestoreKeptAsync(claim, spec);
+        if (claim is not null && await SelectsPreviousAsync(spec)) return await RestorePreviousAsync(claim, spec);
 
+        if (RecoveryTarget.OfBackupName(spec.Backup) is { History: { } id } target && KeptVolume.IsId(id))
+        {
+            if (target.Time is not null) throw new VolumeCopyException($"{id} has only one state; leave out --time");
+            return await RestoreRemovedAsync(spec, claim, await FindRemovedAsync(kept, id));
+        }
+
+        var (settings, owner) = await openStorage();
         var finder = new RestoreSource(operation, settings, owner);
         var backup = await finder.FindAsync(operation.Item.As<VolumeRestore>());
         _warnings.AddRange(finder.Warnings);
         _recovery = finder.Recovery;
         _file = backup.File;
-        if (claim is null) return await RestoreNewAsync(settings, spec, backup);
+        return await RestoreIntoAsync(
+            spec, claim, backup, (wanted, source) => DownloadAsync(settings, backup, wanted, source, spec.Node));
+    }
+
+    /// <param name="createCopy">Gets the claim and its present volume, or null, and returns the verified copy.</param>
+    private async Task<JsonObject> RestoreIntoAsync(VolumeRestoreSpec spec, PersistentVolumeClaim? claim,
+        VolumeCopyStatus backup, Func<PersistentVolumeClaim, PersistentVolume?, Task<PersistentVolume>> createCopy)
+    {
+        if (claim is null) return await RestoreNewAsync(spec, backup, created => createCopy(created, null));
         if (spec.Replace != true)
         {
             throw new VolumeCopyException(
@@ -98,27 +115,57 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         }
 
         var source = await operation.Objects.VolumeOfAsync(claim);
-        return await ReplaceAsync(claim, source, () => DownloadAsync(settings, backup, claim, source, spec.Node));
+        return await ReplaceAsync(claim, source, () => createCopy(claim, source));
     }
 
-    private async Task<bool> SelectsKeptAsync(VolumeRestoreSpec spec) =>
+    private async Task<KeptCopy> FindRemovedAsync(KeptCatalog kept, string id)
+    {
+        var team = await RestoreSource.NamespaceOfAsync(operation, operation.Item.As<VolumeRestore>());
+        var (copies, silentNodes) = await kept.ListAsync(team);
+        var silence = silentNodes.Count == 0 ? "" : $", and node {silentNodes[0]} has not responded";
+        return copies.Find(copy => copy.Volume.Id == id) ?? throw new VolumeCopyException(
+            $"nothing was changed, because no node keeps a volume {id} that this namespace may read{silence}; see "
+            + "`controlplane backup histories`. Those of a deleted namespace need `controlplane backup grant`");
+    }
+
+    private Task<JsonObject> RestoreRemovedAsync(VolumeRestoreSpec spec, PersistentVolumeClaim? claim, KeptCopy kept)
+    {
+        var backup = new VolumeCopyStatus
+        {
+            Size = kept.Volume.Size,
+            TotalBytes = kept.Volume.UsedBytes,
+            StorageClassName = kept.Volume.StorageClassName,
+            AccessModes = kept.Volume.AccessModes,
+        };
+        _isOfOtherClaim = true;
+        return RestoreIntoAsync(spec, claim, backup, async (target, source) =>
+        {
+            var copy = await BeginRestoreAsync(backup, target, source, spec.Node);
+            var expected = "";
+            var (digest, loss) =
+                await FillAsync(copy, async archive => expected = await agents.ExportAsync(kept, archive));
+            if (loss is not null) _warnings.Add($"metadata was lost: node {copy.LocalNode} cannot {loss}");
+            return digest == expected ? copy
+                : throw new VolumeCopyException($"the copy differs from {kept.Volume.Id}; try again");
+        });
+    }
+
+    private async Task<bool> SelectsPreviousAsync(VolumeRestoreSpec spec) =>
         spec is { Replace: true, Backup: { } name } && PreviousClaim.OriginalOf(name) == spec.Claim
         && (spec.BackupNamespace is null or "" || spec.BackupNamespace == operation.Namespace)
         && await client.FindAsync<VolumeBackup>(operation.Namespace, name, _stop) is null;
 
-    private async Task<PersistentVolumeClaim?> FindKeptAsync(PersistentVolumeClaim claim, string name)
+    private async Task<PersistentVolumeClaim?> FindPreviousAsync(PersistentVolumeClaim claim, string name)
     {
         var kept = await client.FindAsync<PersistentVolumeClaim>(operation.Namespace, name, _stop);
         return kept is not null && (PreviousClaim.IsOf(kept, claim) || PreviousClaim.IsOfDeleted(kept)) ? kept : null;
     }
 
     // A copy and not a swap, because the agent never lets a claim return to a directory that it has left.
-    private async Task<JsonObject> RestoreKeptAsync(PersistentVolumeClaim claim, VolumeRestoreSpec spec)
+    private async Task<JsonObject> RestorePreviousAsync(PersistentVolumeClaim claim, VolumeRestoreSpec spec)
     {
-        var previous = await FindKeptAsync(claim, spec.Backup!) ?? throw new VolumeCopyException(
+        var previous = await FindPreviousAsync(claim, spec.Backup!) ?? throw new VolumeCopyException(
             $"no data from before a restore of claim {spec.Claim} is kept in {spec.Backup}; restore a backup instead");
-        var isRedo = previous.Metadata.Annotations?.ContainsKey(PreviousClaim.UndoneAnnotation) == true;
-        if (spec.Backup == PreviousClaim.NameOf(spec.Claim)) _undo = new(previous.Spec.VolumeName ?? "", isRedo);
         var kept = await operation.Objects.VolumeOfAsync(previous);
         var source = await operation.Objects.VolumeOfAsync(claim);
         return await ReplaceAsync(claim, source, async () =>
@@ -137,7 +184,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         PersistentVolumeClaim claim, PersistentVolume source, Func<Task<PersistentVolume>> createCopy)
     {
         await PodsToStopAsync(claim.Metadata.Name);
-        if (await FindKeptAsync(claim, PreviousClaim.NameOf(claim.Metadata.Name)) is { Metadata.Name: var previous }
+        var previous = PreviousClaim.NameOf(claim.Metadata.Name);
+        if (await FindPreviousAsync(claim, previous) is not null
             && await operation.Objects.PodsOfAsync(operation.Namespace, previous) is [var reader, ..])
         {
             throw new VolumeCopyException(
@@ -148,11 +196,11 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         await _switch.LockAsync(source, copy);
         await StopPodsAsync(claim.Metadata.Name, pod => client.DeleteIfExistsAsync(pod, _stop));
         var isLost = await client.FindAsync<Node>(null, source.LocalNode!, _stop) is null;
-        if (!isLost) await _switch.KeepSourceAsync(copy, _undo);
+        if (!isLost) await _switch.KeepSourceAsync(copy);
         await _switch.CommitAsync(claim, source, copy);
         await CleanUpAsync();
-        var isOfOther = _file is not null && ClaimBackups.OriginOf(_file) != claim.Metadata.Uid;
-        if (isOfOther) await client.MergePatchAsync(claim.ToKey(), MarkAsRestored([]), _stop);
+        _isOfOtherClaim |= _file is not null && ClaimBackups.OriginOf(_file) != claim.Metadata.Uid;
+        if (_isOfOtherClaim) await client.MergePatchAsync(claim.ToKey(), MarkAsRestored([]), _stop);
         return ResultOf(copy);
     }
 
@@ -190,7 +238,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
 
     // The claim is created last, so that no pod sees a part of the data. A dry run checks its quota first.
     private async Task<JsonObject> RestoreNewAsync(
-        VolumeBackupSettings settings, VolumeRestoreSpec spec, VolumeCopyStatus backup)
+        VolumeRestoreSpec spec, VolumeCopyStatus backup, Func<PersistentVolumeClaim, Task<PersistentVolume>> createCopy)
     {
         var document = new JsonObject { ["metadata"] = new JsonObject { ["name"] = spec.Claim } };
         CopyDatabaseMetadata(operation.Item.ToDocument(), document);
@@ -202,7 +250,7 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
             ?? throw new VolumeCopyException("the storage does not record the size of that claim; add --size");
         var claim = await client.CreateAsync<PersistentVolumeClaim>(
             operation.Namespace, document, _stop, new(DryRun: true));
-        var copy = await DownloadAsync(settings, backup, claim, source: null, spec.Node);
+        var copy = await createCopy(claim);
         var storageClass = (await client.ListAsync<StorageClass>(ListQuery.All, _stop))
             .Find(one => one.Metadata.Name == claim.Spec.StorageClassName);
         await _switch.OfferAsync(copy, claimUid: null, storageClass?.ReclaimPolicy ?? "Delete");
@@ -225,8 +273,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         }
     }
 
-    private async Task<PersistentVolume> DownloadAsync(VolumeBackupSettings settings, VolumeCopyStatus backup,
-        PersistentVolumeClaim claim, PersistentVolume? source, string? node)
+    private Task<PersistentVolume> BeginRestoreAsync(
+        VolumeCopyStatus backup, PersistentVolumeClaim claim, PersistentVolume? source, string? node)
     {
         // The original size always suffices, since a volume on a node without quotas may have outgrown it.
         var size = (source?.Spec.Capacity ?? claim.Spec.Resources.Requests)!["storage"];
@@ -236,7 +284,13 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
                 + $"{claim.Metadata.Name} only {size}; {(source is null ? "raise --size" : "expand the claim")}");
         }
 
-        var copy = await BeginAsync(claim, source, node, sizeBytes: backup.TotalBytes ?? 0);
+        return BeginAsync(claim, source, node, sizeBytes: backup.TotalBytes ?? 0);
+    }
+
+    private async Task<PersistentVolume> DownloadAsync(VolumeBackupSettings settings, VolumeCopyStatus backup,
+        PersistentVolumeClaim claim, PersistentVolume? source, string? node)
+    {
+        var copy = await BeginRestoreAsync(backup, claim, source, node);
         using var storage = settings.StorageOf(backup.File!);
         var (content, sizeBytes) = await storage.ReadAsync(Path.GetFileName(backup.File!), _stop);
         var totalBytes = backup.TotalBytes ?? sizeBytes;

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using System.Threading.Channels;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Clients;
@@ -55,12 +56,18 @@ internal sealed class VolumeCopyController : IController
         ResourceDescriptor[] kinds = [VolumeBackup.Resource, VolumeRestore.Resource, VolumeMove.Resource];
         _operations = [.. kinds.Select(context.Informers.For)];
         foreach (var informer in _operations) informer.OnChange(_ => Wake());
+
+        // A claim may be deleted moments after its volume was created or became disposable.
+        context.Informers.For(PersistentVolumeClaim.Resource).OnChange(_ => Wake());
     }
 
     public string Name => Component;
 
     private VolumeBackupSettings Settings => _backups.VolumesOf(_backups.Setup) ?? throw new VolumeCopyException(
-        $"{VolumeCopyMessage.Off}; an administrator turns them on with `controlplane backup setup`");
+        "volume backups are off; an administrator turns them on with `controlplane backup setup`")
+    {
+        Reason = BackupOutcome.NoStorage,
+    };
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -115,6 +122,7 @@ internal sealed class VolumeCopyController : IController
 
     private async Task SyncAsync(TaskSupervisor tasks, CancellationToken stop)
     {
+        await _claims.MarkVolumesAsync(tasks);
         var pending = new List<ResourceObject>();
         tasks.ForEach(Name, _operations.SelectMany(informer => informer.Cache.All()), item => item.Name, item =>
         {
@@ -155,7 +163,7 @@ internal sealed class VolumeCopyController : IController
     {
         var operation = new VolumeOperation(item, _context.Client, _context.Time, running.Cancellation.Token)
         {
-            OnRejected = Warn,
+            OnRejected = message => Warn("Problem", message),
             OnStorageError = failure =>
                 _context.Logger.LogWarning("the backup storage failed for {Key}: {Reason}", item.Key, failure.Message),
         };
@@ -166,7 +174,8 @@ internal sealed class VolumeCopyController : IController
         try
         {
             var error = await operation.RunAsync(CopyAsync, PruneAsync);
-            if (error is not null) Warn(error);
+            var isIncomplete = operation.Reason == BackupOutcome.FilesChanged;
+            if (error is not null) Warn(isIncomplete ? "Incomplete" : "Problem", error);
         }
         catch (Exception) when (operation.Stop.IsCancellationRequested)
         {
@@ -189,9 +198,17 @@ internal sealed class VolumeCopyController : IController
         async Task<JsonObject> RestoreAsync(VolumeRestoreSpec spec)
         {
             var copier = new VolumeCopier(operation, agents, fenced);
-            var directory = await _directories.ReadAsync(Settings.Location, operation.Stop);
-            if (directory.LacksMount) copier.Warn("the backup directory lacks its mount, which may have other backups");
-            return await copier.RestoreAsync(spec, Settings, await OwnerAsync());
+            var kept = new KeptCatalog(fenced, _api.RunSessionAsync, operation.Stop);
+            return await copier.RestoreAsync(spec, kept, async () =>
+            {
+                var directory = await _directories.ReadAsync(Settings.Location, operation.Stop);
+                if (directory.LacksMount)
+                {
+                    copier.Warn("the backup directory lacks its mount, which may have other backups");
+                }
+
+                return (Settings, await OwnerAsync());
+            });
         }
 
         async Task<string?> PruneAsync(string file) => await (await WriterAsync()).PruneAsync(file);
@@ -201,8 +218,7 @@ internal sealed class VolumeCopyController : IController
 
         Task<BackupOwner> OwnerAsync() => _owners.GetAsync(_context.Client, operation.Stop);
 
-        void Warn(string message) => _claims.Warn(item,
-            item.Resource.Kind.Kind + (VolumeCopyMessage.IsIncomplete(message) ? "Incomplete" : "Problem"), message);
+        void Warn(string suffix, string message) => _claims.Warn(item, item.Resource.Kind.Kind + suffix, message);
     }
 
     private sealed record Running(string Uid, CancellationTokenSource Cancellation)

@@ -8,4 +8,7 @@ internal sealed class VolumeCopyException(string message) : Exception(message)
 {
     /// <summary>The node whose agent disconnected, if that is the cause.</summary>
     public string? DisconnectedNode { get; init; }
+
+    /// <summary>A reason of <see cref="Api.Kinds.VolumeCopies.BackupOutcome"/>, or null.</summary>
+    public string? Reason { get; init; }
 }

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Rules;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Backups.Volumes;
@@ -26,6 +27,9 @@ internal sealed class VolumeOperation(
     public string? Step { get; set; }
 
     public TransferReport Progress { get; set; } = new(0, 0);
+
+    /// <summary>A backup's <see cref="BackupOutcome"/>, once that is known.</summary>
+    public string? Reason { get; set; }
 
     /// <summary>Called once for each status write that is rejected, which is then retried.</summary>
     public Action<string>? OnRejected { get; init; }
@@ -59,6 +63,7 @@ internal sealed class VolumeOperation(
             // The previous leader has stored the file, so only the pruning is left.
             result["file"] = stored.File;
             result["message"] = stored.Message;
+            Reason = BackupOutcome.Of(stored);
             Progress = new(stored.CopiedBytes ?? 0, stored.TotalBytes ?? 0);
         }
         else
@@ -139,6 +144,7 @@ internal sealed class VolumeOperation(
         {
             // An outage of the store and a cancellation are not results. After an outage, the operation is run again.
             stop.ThrowIfCancellationRequested();
+            Reason = failure is VolumeCopyException known && RecordOf(item) is VolumeBackup ? known.Reason : null;
             return (VolumeCopyPhase.Failed, new() { ["message"] = MessageOf(failure) });
         }
     }
@@ -176,6 +182,12 @@ internal sealed class VolumeOperation(
         status["phase"] = phase;
         status["copiedBytes"] = Progress.DoneBytes;
         status["totalBytes"] = Progress.TotalBytes;
+        if (Reason is not null && phase != VolumeCopyPhase.Running)
+        {
+            var outcome = ReadyConditions.Of(BackupOutcome.Condition, Reason == BackupOutcome.Stored, Reason, "");
+            outcome["lastTransitionTime"] = Timestamps.Format(time.GetUtcNow());
+            status["conditions"] = new JsonArray(outcome);
+        }
 
         // With the version as a precondition, a deposed leader cannot overwrite its successor's result.
         var current = await client.GetAsync(item.Key, stop);

@@ -3,6 +3,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Controllers.PersistentVolumes;
 
 namespace ControlPlane.Backups.Volumes;
@@ -15,7 +16,7 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
 {
     public const string Replaces = LocalVolumeAnnotations.Replaces;
 
-    // On a copy: the volume that it replaces has other data, and so gets a claim of its own. "true", or an undo.
+    // On a copy: the volume that it replaces has other data, and so gets a claim of its own.
     private const string KeepsSource = "controlplane.dev/keeps-source";
 
     private const string Policy = "persistentVolumeReclaimPolicy";
@@ -76,14 +77,14 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
     }
 
     /// <summary>Makes the cleanup after a commit keep the source.</summary>
-    public Task KeepSourceAsync(PersistentVolume copy, RestoreUndo? undo) =>
-        client.MergePatchAsync(copy.ToKey(), AnnotationPatch(KeepsSource, undo?.ToString() ?? "true"), stop);
+    public Task KeepSourceAsync(PersistentVolume copy) =>
+        client.MergePatchAsync(copy.ToKey(), AnnotationPatch(KeepsSource, "true"), stop);
 
     public async Task CommitAsync(PersistentVolumeClaim claim, PersistentVolume source, PersistentVolume copy)
     {
         // Its policy may have changed during the copy.
         source = await client.GetAsync<PersistentVolume>(null, source.Metadata.Name, stop);
-        await OfferAsync(copy, claim.Metadata.Uid, LastCopies.PolicyOf(source));
+        await OfferAsync(copy, claim.Metadata.Uid, source.Spec.PersistentVolumeReclaimPolicy);
         var patch = AnnotationPatch(PersistentVolumeClaim.SelectedNodeAnnotation, copy.LocalNode);
 
         // This write is the commit point.
@@ -109,11 +110,16 @@ internal sealed class VolumeSwitch(IResourceClient client, CancellationToken sto
             var marked = await client.MergePatchAsync(
                 source.ToKey(), AnnotationPatch(LocalVolumeAnnotations.SupersededBy, successor), stop);
             source = marked.As<PersistentVolume>();
-            var outcome = copy.Metadata.Annotations.TryGetValue(KeepsSource, out var kept)
-                ? await new PreviousVolumes(client, stop).KeepAsync(claim, source, RestoreUndo.Parse(kept))
-                : PreviousVolumes.Outcome.Rejected;
+            var hasOtherData = copy.Metadata.Annotations.ContainsKey(KeepsSource);
+            var outcome = hasOtherData
+                ? await new PreviousVolumes(client, stop).KeepAsync(claim, source) : PreviousVolumes.Outcome.Rejected;
             if (outcome == PreviousVolumes.Outcome.Waiting) return false;
-            if (outcome == PreviousVolumes.Outcome.Rejected) await ReleaseAsync(source, LastCopies.PolicyOf(source));
+            if (outcome == PreviousVolumes.Outcome.Rejected)
+            {
+                var node = await client.FindAsync<Node>(null, source.LocalNode!, stop);
+                if (hasOtherData && node is not null && !KeptVolume.IsSupportedBy(node)) return false;
+                await ReleaseAsync(source, source.Spec.PersistentVolumeReclaimPolicy);
+            }
         }
 
         // If the claim is gone, it may have used the copy, which then has the policy that its owner chose.

@@ -15,6 +15,13 @@ internal static class BackupHistories
         return JsonSerializer.Deserialize(body, BackupHistoryJson.Default.BackupHistoryList)!;
     }
 
+    /// <param name="namespace">Null for any.</param>
+    public static Task EraseAsync(Cluster cluster, string? @namespace, string id, CancellationToken stop)
+    {
+        var path = BackupHistoryList.Path + QueryString.Of(("namespace", @namespace), ("id", id));
+        return cluster.Connection.FetchAsync(HttpMethod.Delete, path, cancellationToken: stop);
+    }
+
     /// <param name="given">The value of <c>--history</c>: <c>[NAMESPACE/]ID</c>.</param>
     /// <returns>The history, and the namespace through which it is read, or null for the caller's.</returns>
     public static async Task<(BackupHistory History, string? Namespace)> FindAsync(

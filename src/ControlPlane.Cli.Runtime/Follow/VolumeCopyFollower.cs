@@ -41,7 +41,8 @@ internal static class VolumeCopyFollower
         var source = node is null || file is null ? "" : $" from {file}";
         var destination = node is null ? file : $"node {node}";
         terminal.Out.WriteLine($"copied {ByteSize.Format(bytes.Done)}{source} to {destination}");
-        if (VolumeCopyMessage.IsIncomplete(message)) throw new UserException($"the backup is stored, but {message}");
+        var isIncomplete = result.Items("conditions").Any(one => one.Text("reason") == BackupOutcome.FilesChanged);
+        if (isIncomplete) throw new UserException($"the backup is stored, but {message}");
         if (message != "") terminal.Error.WriteLine($"warning: {message}");
 
         async Task<JsonObject?> WatchAsync()

@@ -16,7 +16,7 @@ internal static class HistoryCommands
     {
         var all = new Option<bool>("--all-namespaces", "-A") { Description = "Of all namespaces, also deleted ones" };
         var command = new CommandWithExamples(
-            "histories", "List what the backup storage has of volumes and databases, even of deleted ones.", """
+            "histories", "List the backups of volumes and databases, and the deleted volumes that nodes keep.", """
             controlplane backup histories
             controlplane backup histories -A
             """) { all };
@@ -36,6 +36,12 @@ internal static class HistoryCommands
             }
             else if (list.Items.IsEmpty) terminal.Error.WriteLine("no backups of volumes or databases");
             else new TablePrinter(terminal.Out).Print([header, .. rows]);
+            if (list.SilentNodes is { } silent)
+            {
+                terminal.Error.WriteLine($"note: this lacks the volumes kept on {string.Join(", ", silent)}, which did "
+                    + "not respond");
+            }
+
             return ExitCode.Success;
         });
         return command;
@@ -73,6 +79,27 @@ internal static class HistoryCommands
         return command;
     }
 
+    public static Command Erase(Terminal terminal)
+    {
+        var id = new Argument<string>("ID") { Description = "A kept volume, from `backup histories`" };
+        var all = new Option<bool>("--all-namespaces", "-A") { Description = "Of any namespace, also a deleted one" };
+        var confirmation = new Confirmation(terminal);
+        var command = new CommandWithExamples("erase", "Erase the data of a deleted claim that its node keeps.", """
+            controlplane volume erase kept-3f9a1c07be
+            """) { id, all, confirmation.Option };
+        var options = ClusterOptions.AddTo(command);
+        command.SetAction(async (parsed, stop) =>
+        {
+            using var cluster = options.Connect(parsed, terminal);
+            var name = parsed.GetValue(id)!;
+            await confirmation.RequireAsync(parsed, $"the kept volume {name}", stop);
+            await BackupHistories.EraseAsync(cluster, parsed.GetValue(all) ? null : cluster.Namespace, name, stop);
+            terminal.Out.WriteLine($"{name} erased");
+            return ExitCode.Success;
+        });
+        return command;
+    }
+
     private static string[] RowOf(BackupHistory history)
     {
         string?[] notes =
@@ -81,6 +108,8 @@ internal static class HistoryCommands
             history.IsOfOtherCluster ? "other cluster" : null,
             history.ArchivedSince is { } since ? $"any time since {Timestamps.Format(since.AddSeconds(1))}" : null,
             history.EndsAtGap ? "ends at a gap" : null,
+            history.KeptOn is null ? null
+                : $"kept on {history.KeptOn} until {Timestamps.Format(history.Last + KeptVolume.Retention)}",
         ];
         return
         [

@@ -170,7 +170,8 @@ internal sealed class RecoveryPlan(List<PersistentVolumeClaim> claims, List<Pers
 
     private LostClaim WithHistory(LostClaim lost, PersistentVolumeClaim claim)
     {
-        var newest = histories.Where(one => one is { IsNamespaceGone: false, IsOfOtherCluster: false })
+        var newest = histories
+            .Where(one => one is { IsNamespaceGone: false, IsOfOtherCluster: false, KeptOn: null })
             .Where(one => one.Namespace == lost.Namespace && DatabaseClaimName.AreRelated(lost.Name, one.Claim))
             .MaxBy(one => one.Last);
         if (newest is null) return lost with { Advice = $"it has no backup; {StartEmpty(lost)}" };

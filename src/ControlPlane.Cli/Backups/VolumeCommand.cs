@@ -27,6 +27,7 @@ internal static class VolumeCommand
                 """), terminal, () => VolumeBackup.Resource, (_, _, _, _) => Task.CompletedTask),
             CreateRestore(terminal),
             CreateMove(terminal),
+            HistoryCommands.Erase(terminal),
         };
 
     private static Command CreateMove(Terminal terminal)
@@ -174,7 +175,7 @@ internal static class VolumeCommand
             if (confirmation is not null && spec.Flag("replace") == true)
             {
                 if (LostCommitsWarningOf(spec, cluster.Namespace) is { } warning) terminal.Error.WriteLine(warning);
-                await notice.PrintBeforeAsync(isUndo: spec.Text("backup") == previous, stop);
+                await notice.BeginAsync(stop);
                 var loss = $"the current data of claim {cluster.Namespace}/{claimName}";
                 await confirmation.RequireAsync(parsed, loss, stop);
             }

@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.PersistentVolumes;
@@ -39,7 +40,10 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
         var phase = PhaseOf(resource, claim);
         if (resource.Status.Phase == VolumePhase.Bound && phase == VolumePhase.Released && IsDeletedHere(resource))
         {
-            if (IsStillMounted(resource, world)) return plan.RequeueAfter(PodPollInterval);
+            if (IsStillMounted(resource, world) || WouldBeErased(resource, world))
+            {
+                return plan.RequeueAfter(PodPollInterval);
+            }
 
             // Before the phase changes, because only this transition deletes: a volume that is created with the UID of
             // a former claim, as from an export, must keep its data. The next reconcile sets the phase.
@@ -92,6 +96,10 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
     // The object of a CSI driver's volume is the only record of its storage, so only its provisioner deletes it.
     private static bool IsDeletedHere(PersistentVolume volume) => volume.Spec.PersistentVolumeReclaimPolicy == "Delete"
         && volume.DriverSource is null && !VolumeDocument.HasExternalDeleter(volume);
+
+    // The volume waits for the upgrade of its agent.
+    private static bool WouldBeErased(PersistentVolume volume, World world) => !volume.IsDisposable
+        && volume.LocalNode is { } name && world.Get<Node>(null, name) is { } node && !KeptVolume.IsSupportedBy(node);
 
     // Removing a claim's finalizers by hand deletes it under its pods.
     private static bool IsStillMounted(PersistentVolume volume, World world)

@@ -107,7 +107,7 @@ internal static class WarningReasons
         ],
         ["it is over, and the work goes on"] =
         [
-            "ClockMovedBack", "FailedPreStopHook", "NetworkRestored", "NotDeleted",
+            "ClockMovedBack", "FailedPreStopHook", "KeptVolumeErased", "NetworkRestored", "NotDeleted",
             "NotRebalanced", "OfferExpired", "TooManyMissedTimes",
         ],
         ["no workload is affected, and a drain reports what the budget blocks"] =

@@ -31,7 +31,7 @@ internal sealed class ServerBackups
         };
         Directories = new(
             api.FindLocally, _owners, path => Inodes.AreShared(path, settings.DataDirectory), TimeProvider.System);
-        Histories = new(Configuration, _owners, Directories, api.Client, log);
+        Histories = new(Configuration, _owners, Directories, api.Client, api.RunSessionAsync, log);
     }
 
     public BackupConfiguration Configuration { get; }

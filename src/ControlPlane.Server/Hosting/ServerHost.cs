@@ -323,6 +323,8 @@ internal sealed class ServerHost : IAsyncDisposable
                     running()?._dashboard?.LinkFor(host, identity.Dashboard.IssueLink(caller)),
                 Problems = caller => running()?._problems.ReaderFor(caller)
                     ?? throw ApiErrors.ServiceUnavailable("the server is starting; try again"),
+                EraseKeptVolume = (team, id, stop) => running()?._backups.Histories.EraseAsync(team, id, stop)
+                    ?? throw ApiErrors.ServiceUnavailable("the server is starting; try again"),
                 BackupHistories = (team, claim, stop) => running()?._backups.Histories.ListAsync(team, claim, stop)
                     ?? throw ApiErrors.ServiceUnavailable("the server is starting; try again"),
                 NodeLoss = settings.NodeLoss,

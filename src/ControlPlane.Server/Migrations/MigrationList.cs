@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Apps.Rollouts;
+using ControlPlane.Backups.Volumes;
 
 namespace ControlPlane.Server.Migrations;
 
@@ -14,6 +15,7 @@ internal static class MigrationList
         new("conditions", ConditionMigration.RunAsync),
         new("app-defaults", (context, stop) => AppDefaultsMigration.RunAsync(context.Client, stop)),
         new("binding-levels", BindingLevelMigration.RunAsync),
+        new("last-copies", (context, stop) => VolumeMarks.MigrateLastCopiesAsync(context.Client, stop)),
     ];
 
     /// <summary>Returns the settings with which a cluster has nothing to migrate.</summary>

@@ -117,6 +117,9 @@ public sealed partial class DatabaseTests
     {
         await BackUpAsync();
         var node = await NodeAsync();
+
+        // Under pressure, the agent would free these.
+        await _pool.OnAsync(node, "rm -rf volumes/.kept-*");
         await _pool.OnAsync(node, "mount -o remount,size=$(($(df -k --output=used volumes | tail -1) + 900))k volumes");
         Assert.Contains("raise databases.postgres.size", await RunAsync("controlplane app db backup postgres", 1));
         await _pool.OnAsync(node, "cat /dev/zero >volumes/.filler");

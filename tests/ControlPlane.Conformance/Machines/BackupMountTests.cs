@@ -26,10 +26,7 @@ public sealed class BackupMountTests(ITestOutputHelper output) : ShopHosts(outpu
         Assert.Contains("lacks its mount", await FailsAsync("controlplane doctor"));
         Assert.Contains("not safe", await FailsAsync("controlplane backup now"));
         await RunAsync($"{Sql} 'create table later as select 7'");
-        await UntilAsync(1, $"{Admin}kubectl get pvc shop.postgres-{PostgresVersion} -o yaml", "backup-unsafe");
-        Assert.Contains("will keep its data",
-            await RunAsync("controlplane app db destroy -a shop postgres --confirm shop"));
-        var claims = await UntilAsync(1, $"{Admin}kubectl get pvc", @"\.deleted-\S+ +Bound");
+        Assert.Contains("keep the data", await RunAsync("controlplane app db destroy -a shop postgres --confirm shop"));
         Assert.Equal(stored, FilesOnMount());
 
         await RunAsync(mount);
@@ -40,9 +37,10 @@ public sealed class BackupMountTests(ITestOutputHelper output) : ShopHosts(outpu
                 () => FilesOnMount().Except(stored).Any(file => file.Contains(kind)), () => $"no new file in {kind}");
         }
 
+        var histories = await UntilAsync(1, $"{Admin}controlplane backup histories", "kept-.*postgres");
         await RunAsync($"""
             env $(cat /etc/default/controlplane-agent) controlplane deploy shop --from busybox
-            controlplane app db restore -a shop postgres --backup {Regex.Match(claims, @"\S+\.deleted-\S+").Value}
+            controlplane app db restore -a shop postgres --history {Regex.Match(histories, @"kept-\w+").Value}
             """);
         Assert.Equal("42\n7\n", await RunAsync($"{Sql} 'table orders' -c 'table later'"));
     }

@@ -7,7 +7,8 @@ namespace ControlPlane.Conformance.Operations;
 public sealed partial class BackupDrillTests
 {
     private const string Rows = $"kubectl {PostgresPod.Query} 'select count(*), sum(n) from t'";
-    private const string Directories = "find worker-*/volumes -mindepth 1 -maxdepth 1 -type d -printf '%H '";
+    private const string Directories =
+        "find worker-*/volumes -mindepth 1 -maxdepth 1 -type d ! -name '.kept-*' -printf '%H '";
 
     // A lease blocks the reader's open call. While it waits for one file, the other is closed and can be leased again,
     // so both shrink in every attempt of a backup. Their size must not be that of a SQLite database, or they are opened
@@ -80,6 +81,36 @@ public sealed partial class BackupDrillTests
         await PrintsAsync("kubectl get pv -o yaml | grep -c 'enforce-size: .true'", "3");
         await CheckAnotherTeamAsync();
         await CheckFailuresAndRetentionAsync();
+    }
+
+    [SlowFact]
+    public async Task Without_storage_the_data_of_a_deleted_claim_and_of_a_deleted_namespace_returns()
+    {
+        RequireKubectl();
+        await StartServerAsync("s1", "s1", "--listen 127.0.0.1:0");
+        await StartNodeAsync("worker-1");
+        File.WriteAllText(_scratch["claim.yaml"], Repository.Read("manifests/examples/persistentvolumeclaim.yaml"));
+        await RunAsync("kubectl create namespace red; kubectl apply -n red -f claim.yaml");
+        await PrintsAsync("kubectl logs -n red writer | wc -l", "1");
+        await RunAsync("echo 42 >$(echo worker-1/volumes/*)/rows; kubectl delete -n red --now -f claim.yaml");
+        var guide = Manual("Delete the data", "docs/guides/storage.md").Split('\n');
+        var id = await KeptAsync("-n red", column: 1);
+        await FailsAsync(guide[1].Replace("ID", id), "may read no history");
+        await FailsAsync(guide[2].Replace("ID", id), "of this namespace");
+        await RunAsync($"{guide[1]} -n red; {guide[2]} -n red".Replace("ID", id));
+        await PrintsAsync("cat worker-1/volumes/*/rows; ls -A worker-1/volumes | grep -c kept", "42\n0");
+
+        await PrintsAsync("kubectl get pv -o yaml | grep -c 'namespace-uid: [^{]'", "1");
+        await RunAsync("kubectl delete namespace red; kubectl create namespace red");
+        id = await KeptAsync("-A", column: 1);
+        await FailsAsync($"controlplane volume restore -n red notes --backup notes.at-latest.{id}", "backup grant");
+        await RunAsync($"controlplane backup grant {await KeptAsync("-A", column: 2)} --to red");
+        await RunAsync($"{guide[1]} -n red".Replace("ID", id));
+        Assert.Equal("42\n", await RunAsync("cat worker-1/volumes/*/rows"));
+
+        async Task<string> KeptAsync(string scope, int column) => (await Eventually.BecomesAsync(
+            () => RunAsync($"{guide[0]} {scope} | awk '/kept on worker-1/ {{ print ${column} }}'"),
+            found => found != "")).Trim();
     }
 
     [SlowFact(IsLongest = true)]

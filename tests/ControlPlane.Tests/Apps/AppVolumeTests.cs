@@ -21,6 +21,8 @@ namespace ControlPlane.Tests.Apps;
 /// <summary>No pod runs here, and the test plays the leader that ends a backup.</summary>
 public sealed class AppVolumeTests : IDisposable
 {
+    private const string Stored = "{phase: Succeeded, conditions: [{type: Complete, status: 'True', reason: Stored}]}";
+
     private const string Data = "volumes: {data: {path: /data}}";
 
     private static readonly ResourceKey Claim = new(PersistentVolumeClaim.Resource, "ns", "shop.volume-data");
@@ -29,7 +31,7 @@ public sealed class AppVolumeTests : IDisposable
     private readonly StringWriter _output = new();
     private readonly FaultInjectingClient _client;
     private readonly ReleaseContext _context;
-    private string _backupStatus = "{phase: Succeeded}";
+    private string _backupStatus = Stored;
 
     public AppVolumeTests()
     {
@@ -82,7 +84,8 @@ public sealed class AppVolumeTests : IDisposable
     [InlineData(false, "forbidden")]
     public async Task A_release_and_a_destroy_go_on_without_storage_or_rights(bool isAllowed, string reason)
     {
-        _backupStatus = "{phase: Failed, message: volume backups are off}";
+        _backupStatus = "{phase: Failed, message: volume backups are off, "
+            + "conditions: [{type: Complete, status: 'False', reason: NoStorage}]}";
         await ReleaseAsync("");
         Bind();
         _client.Reject = (_, key) => isAllowed || key.Resource != VolumeBackup.Resource ? null
@@ -91,13 +94,15 @@ public sealed class AppVolumeTests : IDisposable
         await ReleaseAsync("");
         Assert.Matches($"Released v2\nwarning: the volume data is not backed up: .*{reason}", $"{_output}");
         Assert.True(await IsDestroyedAsync());
-        Assert.Matches($"deleted without a last backup: .*{reason}", $"{_output}");
+        Assert.Equal(!isAllowed, $"{_output}".Contains("deleted without a last backup"));
     }
 
     [Theory]
-    [InlineData("{phase: Succeeded}", true, "volume restore -n ns shop.volume-data --replace --backup shop.volume-")]
+    [InlineData("{phase: Succeeded}", false, "stays, because")]
+    [InlineData(Stored, true, "volume restore -n ns shop.volume-data --replace --backup shop.volume-")]
     [InlineData("{phase: Failed, message: no space}", false, "stays, because its last backup did not work (no space)")]
-    [InlineData("{phase: Succeeded, message: 'incomplete: ./a moved'}", false, "stays, because")]
+    [InlineData("{phase: Succeeded, conditions: [{type: Complete, status: 'False', reason: FilesChanged}]}",
+        false, "stays, because")]
     public async Task Where_backups_work_a_claim_is_destroyed_only_after_one(string status, bool isGone, string line)
     {
         await ReleaseAsync("");

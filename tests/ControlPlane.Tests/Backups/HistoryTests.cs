@@ -147,7 +147,7 @@ public sealed class HistoryTests : IDisposable
     private async Task<List<StoredHistory>> HistoriesAsync()
     {
         var catalog = new BackupCatalog(Settings, _owner, Stop);
-        return await catalog.ReadAsync(await catalog.DirectoriesOfAsync(_api, Team), null);
+        return await catalog.ReadAsync(await BackupCatalog.DirectoriesOfAsync(_api, Team, Stop), null);
     }
 
     private async Task<string?> FindAsync(string backup, string? pinnedUid = null)

@@ -1,11 +1,12 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Backups.Volumes;
 using ControlPlane.Cli.Installation;
+using ControlPlane.Controllers.PersistentVolumes;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Time.Testing;
 
@@ -37,64 +38,49 @@ public sealed class PreviousVolumesTests
         Assert.False(_api.Find<PersistentVolumeClaim>("default", "b.previous")!.Metadata.IsBeingDeleted);
     }
 
-    [Theory]
-    [InlineData(9, "today monday tuesday", "monday today tuesday")]
-    [InlineData(2, "today monday tuesday", "today tuesday")]
-    [InlineData(1, "today monday tuesday", "today")]
-    [InlineData(1, "lost monday", "monday")]
-    [InlineData(2, "lost monday tuesday", "lost monday")]
-    [InlineData(1, "today monday:undo", "monday")]
-    [InlineData(1, "today monday:undo again tuesday", "again")]
-    [InlineData(1, "today monday:undo again:redo monday2", "again")]
-    public async Task Without_room_a_restore_drops_a_copy_in_between(int room, string replaced, string kept)
+    [Fact]
+    public async Task A_second_restore_releases_the_volume_of_the_first_to_its_agent()
     {
         var claim = await ClaimAsync("a");
         var volumes = new PreviousVolumes(_api, Stop);
-        _api.Reject = (_, key) => key.Resource == PersistentVolumeClaim.Resource && _api.Find(key) is null
-            && Claims().Count > room ? ApiErrors.Forbidden(key.Resource, key.Name, "quota") : null;
-        foreach (var step in replaced.Split().Select(text => text.Split(':')))
-        {
-            _time.Advance(TimeSpan.FromHours(1));
-            var volume = await VolumeAsync(step[0], "a");
-            var copied = _api.Find<PersistentVolumeClaim>("default", "a.previous")?.Spec.VolumeName;
-            var undo = step is [_, var kind] ? RestoreUndo.Parse($"{kind} {copied}") : null;
-            while (await volumes.KeepAsync(claim, volume, undo) == PreviousVolumes.Outcome.Waiting) RemoveDeleted();
-        }
-
-        var bound = _api.All<PersistentVolume>()
-            .Where(volume => Claims().Exists(one => one.Metadata.Uid == volume.Spec.ClaimRef!.Uid));
-        Assert.Equal(kept, string.Join(' ', bound.Select(volume => volume.Metadata.Name).Order()));
-        var oldest = Claims().Find(one => one.Spec.VolumeName == "today");
-        if (oldest is not null) Assert.Equal(_time.Start.AddHours(1), PreviousClaim.KeptSince(oldest));
+        await volumes.KeepAsync(claim, await VolumeAsync("first", "a"));
+        var second = await VolumeAsync("second", "a");
+        while (await volumes.KeepAsync(claim, second) == PreviousVolumes.Outcome.Waiting) RemoveDeleted();
+        Assert.Equal([null, "second"], Claims().Select(one => one.Spec.VolumeName));
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_deleted_claim_without_a_safe_backup_is_kept_for_its_own_team(bool isSameTeam)
+    [InlineData("Bound")]
+    [InlineData("Released")]
+    public async Task A_last_copy_of_the_previous_release_goes_to_its_agent_with_its_team(string phase)
     {
-        var copies = new LastCopies(_api, _time, Stop);
-        var claim = await ClaimAsync("a");
         var key = (await VolumeAsync("only", "a")).ToKey();
-        _api.Patch(key, Parse("""{"spec": {"persistentVolumeReclaimPolicy": "Delete"}}"""));
-        await copies.ProtectAsync(claim, Volume());
-        Assert.Equal("Retain", Volume().Spec.PersistentVolumeReclaimPolicy);
-        Assert.Equal("Delete", LastCopies.PolicyOf(Volume()));
+        _api.Patch(key, Parse("""{"metadata": {"annotations": {"controlplane.dev/last-copy": "team 2030"}}}"""));
+        _api.Patch(key, Parse($$"""{"status": {"phase": "{{phase}}"} }"""), "status");
+        await VolumeMarks.MigrateLastCopiesAsync(_api, Stop);
 
-        _api.Delete(claim.ToKey());
-        RemoveDeleted();
-        _api.Patch(key, Parse("""{"status": {"phase": "Released"}}"""), "status");
-        if (!isSameTeam) _api.Patch(key, Parse("""{"spec": {"claimRef": {"namespace": "ns"}}}"""));
-        for (var round = 0; round < 3; round++) await copies.SweepAsync(Volume());
-        Assert.Equal(isSameTeam ? ["a.deleted-20300101-000000"] : [], Claims().Select(one => one.Metadata.Name));
-        Assert.All(Claims(), one => Assert.Equal(one.Metadata.Uid, Volume().Spec.ClaimRef!.Uid));
+        var volume = _api.Find<PersistentVolume>(null, "only")!;
+        Assert.Equal("Delete", volume.Spec.PersistentVolumeReclaimPolicy);
+        Assert.Equal("team", volume.Metadata.Annotations![LocalVolumeAnnotations.NamespaceUid]);
+        Assert.Equal(phase == "Released", volume.Metadata.IsBeingDeleted);
+    }
 
-        _time.Advance(TimeSpan.FromHours(73));
-        await copies.SweepAsync(Volume());
-        Assert.Equal("Delete", Volume().Spec.PersistentVolumeReclaimPolicy);
-        Assert.Equal(!isSameTeam, Volume().Metadata.IsBeingDeleted);
+    [Theory]
+    [InlineData("a", null)]
+    [InlineData("a.build-cache", "true")]
+    public async Task A_volume_is_marked_only_by_the_claim_that_it_is_bound_to(string name, string? isDisposable)
+    {
+        var claim = await ClaimAsync(name);
+        var team = _api.Find<Namespace>(null, "default")!;
+        var volume = _api.Create(PersistentVolume.Resource, VolumeDocument.OfDirectory(claim, new(), "n"))
+            .As<PersistentVolume>();
+        Assert.Null(VolumeMarks.PatchFor(volume, await ClaimAsync("other"), team));
 
-        PersistentVolume Volume() => _api.Find<PersistentVolume>(null, "only")!;
+        _api.Patch(volume.ToKey(), VolumeMarks.PatchFor(volume, claim, team)!);
+        volume = _api.Find<PersistentVolume>(null, volume.Metadata.Name)!;
+        Assert.Equal(team.Metadata.Uid, volume.Metadata.Annotations![LocalVolumeAnnotations.NamespaceUid]);
+        Assert.Equal(isDisposable, volume.Metadata.Annotations.GetValueOrDefault(LocalVolumeAnnotations.Disposable));
+        Assert.Null(VolumeMarks.PatchFor(volume, claim, team));
     }
 
     [Fact]
@@ -142,9 +128,8 @@ public sealed class PreviousVolumesTests
 
     private async Task<PersistentVolume> VolumeAsync(string name, string claim)
     {
-        var mark = name == "lost" ? LocalVolumeAnnotations.NodeLost : "other";
         var volume = await _api.CreateAsync<PersistentVolume>(null, Parse($$"""
-            {"metadata": {"name": "{{name}}", "annotations": {"{{mark}}": "true"} },
+            {"metadata": {"name": "{{name}}"},
              "spec": {"accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"},
              "capacity": {"storage": "1Gi"}, "claimRef": {"namespace": "default", "name": "{{claim}}"} } }
             """), Stop);

@@ -9,6 +9,9 @@ public static class LocalVolumeAnnotations
     /// <summary>On a claim: when to back it up, as a cron expression in UTC.</summary>
     public const string BackupSchedule = "controlplane.dev/backup-schedule";
 
+    /// <summary>The <see cref="BackupSchedule"/> of a claim that is not to be backed up.</summary>
+    internal const string NoSchedule = "never";
+
     /// <summary>On a namespace: how many backups to keep of each claim.</summary>
     public const string BackupRetention = "controlplane.dev/volume-backup-retention";
 
@@ -35,12 +38,12 @@ public static class LocalVolumeAnnotations
     /// </summary>
     internal const string NodeLost = "controlplane.dev/node-lost";
 
-    /// <summary>On a claim whose backups lack their mount. Its data outlasts its deletion (ADR 245).</summary>
-    internal const string BackupUnsafe = "controlplane.dev/backup-unsafe";
+    /// <summary>On a volume: the UID of its claim's namespace, which may restore its kept data (ADR 262).</summary>
+    internal const string NamespaceUid = "controlplane.dev/namespace-uid";
 
-    /// <summary>
-    /// On the volume of such a claim: its namespace's UID, and later the time of the claim's deletion. Also marks the
-    /// claim that then keeps the volume.
-    /// </summary>
+    /// <summary>On a claim, and from there on its volume: "true" if the data is neither backed up nor kept.</summary>
+    internal const string Disposable = "controlplane.dev/disposable";
+
+    /// <summary>On a volume that release 0.7 has retained as a last copy, and on the claim that has it.</summary>
     internal const string LastCopy = "controlplane.dev/last-copy";
 }

@@ -66,6 +66,9 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
     internal bool IsHostLost => Status.Message == OnOtherHost
         || Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.NodeLost) == "true";
 
+    /// <summary>Whether its agent erases its directory at once when it is deleted.</summary>
+    internal bool IsDisposable => Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.Disposable) == "true";
+
     /// <summary>Returns whether <c>claimRef</c> names another claim. Without a UID, only the name counts.</summary>
     public bool IsReservedForOtherThan(ObjectMeta claim) => Spec.ClaimRef is { } owner
         && (owner.Name != claim.Name || owner.Namespace != claim.Namespace

@@ -32,9 +32,15 @@ internal sealed record BackupHistory(
 
     /// <summary>Whether a cluster wrote it from which this one does not descend, such as a restored copy.</summary>
     public bool IsOfOtherCluster { get; init; }
+
+    /// <summary>The node that has it, if it is a <see cref="KeptVolume"/> and not in the storage.</summary>
+    public string? KeptOn { get; init; }
 }
 
-/// <summary>The response at <see cref="Path"/>, whose parameters <c>namespace</c> and <c>claim</c> filter.</summary>
+/// <summary>
+/// The response at <see cref="Path"/>, whose parameters <c>namespace</c> and <c>claim</c> filter. A DELETE erases the
+/// kept volume with the parameter <c>id</c>.
+/// </summary>
 internal sealed record BackupHistoryList(ImmutableArray<BackupHistory> Items)
 {
     public const string Path = "/controlplane/v1/backup-histories";
@@ -48,6 +54,9 @@ internal sealed record BackupHistoryList(ImmutableArray<BackupHistory> Items)
     /// <summary>Without a filter: whether such a cluster has written a heartbeat, as none before 0.7 does.</summary>
     public bool OriginalHasHeartbeat { get; init; }
 
+    /// <summary>The nodes that have not responded, so that their kept volumes are missing, or null.</summary>
+    public ImmutableArray<string>? SilentNodes { get; init; }
+
     /// <summary>For <see cref="ProbeClaim"/>: whether any leader archives and checks a database's restore.</summary>
     public bool ChecksRestores { get; init; }
 }
@@ -55,4 +64,5 @@ internal sealed record BackupHistoryList(ImmutableArray<BackupHistory> Items)
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
 [JsonSerializable(typeof(BackupHistoryList))]
+[JsonSerializable(typeof(List<KeptVolume>))]
 internal sealed partial class BackupHistoryJson : JsonSerializerContext;

@@ -17,6 +17,12 @@ internal static class ClusterHold
     /// <summary>The leader sets it to the time at which it has prepared the cluster for new nodes.</summary>
     public const string SinceKey = "since";
 
+    /// <summary>
+    /// Present if the restore replaces its original's servers, so that the leader ends the hold by itself. With the
+    /// value <see cref="KeepsSchedules"/>, the schedules stay held.
+    /// </summary>
+    public const string InPlaceKey = "in-place", KeepsSchedules = "hold-schedules";
+
     /// <summary>The scheduling gate of the pods that are held.</summary>
     public const string Gate = "controlplane.dev/hold";
 
@@ -28,7 +34,7 @@ internal static class ClusterHold
     public const string Message = $"the cluster is held after a restore; to end that, run: {ResumeCommand}";
 
     /// <summary>How often a leader that is not held writes to the backup storage, even if it has no backup.</summary>
-    public static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(30);
+    public static readonly TimeSpan HeartbeatInterval = TimeSpan.FromMinutes(5);
 
     public static ResourceKey Key => ScheduleHold.Key;
 

@@ -21,8 +21,13 @@ internal class VolumeCopyRules() : KindRules(hasStatus: true)
     internal override void CheckUpdate(ObjectCheck updated, JsonObject existing, string? subresource) =>
         updated.Immutable(existing, "spec");
 
-    internal override void DeriveConditions(JsonObject document, JsonObject? existing) =>
+    internal override void DeriveConditions(JsonObject document, JsonObject? existing)
+    {
+        var outcome = document.Items("status", "conditions")
+            .FirstOrDefault(condition => condition.Text("type") == BackupOutcome.Condition)?.DeepClone();
         ReadyConditions.SetFromPhase(document, document.TextOrNull("status", "phase"));
+        if (outcome is not null) document["status"]!["conditions"]!.AsArray().Add(outcome);
+    }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [

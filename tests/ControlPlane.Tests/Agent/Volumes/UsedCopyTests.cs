@@ -20,10 +20,10 @@ public sealed class UsedCopyTests
         // As a cluster backup from during the move has it.
         var uncommitted = ImmutableDictionary<string, string>.Empty.Add(LocalVolumeAnnotations.Replaces, "source");
         var restarted = new VolumeDirectories(scratch.DirectoryPath);
-        restarted.Remove(copy with { Metadata = copy.Metadata with { Annotations = uncommitted } });
+        restarted.Remove(copy with { Metadata = copy.Metadata with { Annotations = uncommitted } }, default);
         Assert.Equal(wasMounted, Directory.Exists(path));
 
-        restarted.Remove(copy);
+        restarted.Remove(copy, default);
         Assert.Empty(Directory.GetFileSystemEntries(restarted.Root));
     }
 }

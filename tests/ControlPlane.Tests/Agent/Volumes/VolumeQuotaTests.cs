@@ -31,7 +31,7 @@ public sealed class VolumeQuotaTests
         Assert.Equal(4, await FillAsync($"{path}/sub"));
         restarted.ApplyQuota(Volume("a", "4Mi", "false"));
         Assert.Equal(8, await FillAsync($"{path}/sub"));
-        restarted.Remove(Volume("a", "4Mi"));
+        restarted.Remove(Volume("a", "4Mi"), default);
         Assert.Equal(["b", "old"], restarted.Names().Order());
 
         // As a move or restore publishes it.
@@ -45,7 +45,7 @@ public sealed class VolumeQuotaTests
         var capped = new VolumeDirectories(Directory.CreateDirectory($"{data}/capped").FullName);
         Assert.Equal(0, (await BinaryProcess.RunAsync("chattr", data, null, ["+P", "-p", "42", "capped"])).ExitCode);
         Directory.CreateDirectory($"{capped.Ensure(Volume("d", "2Mi"), wasUsed: false)}/sub/inner");
-        capped.Remove(Volume("d", "2Mi"));
+        capped.Remove(Volume("d", "2Mi"), default);
         Assert.Empty(capped.Names());
     }
 

@@ -22,13 +22,13 @@ public sealed class VolumeSafetyTests
         var replaces = ImmutableDictionary<string, string>.Empty.Add("controlplane.dev/replaces", "source");
         var uncommitted = live with { Metadata = live.Metadata with { Annotations = replaces } };
         Directory.CreateDirectory(directories.PathOf(live));
-        directories.Remove(uncommitted);
+        directories.Remove(uncommitted, default);
         Assert.Empty(directories.Names());
 
         directories.Ensure(live, wasUsed: false);
-        directories.Remove(uncommitted);
+        directories.Remove(uncommitted, default);
         Assert.Equal(["copy-1"], directories.Names());
-        directories.Remove(live);
+        directories.Remove(live, default);
         Assert.Empty(Directory.GetFileSystemEntries(directories.Root));
     }
 
@@ -51,7 +51,7 @@ public sealed class VolumeSafetyTests
         var rebound = source.Spec with { ClaimRef = owner with { Uid = "other" } };
         Assert.Null(directories.StalenessOf(source with { Spec = rebound }));
 
-        directories.Remove(source);
+        directories.Remove(source, default);
         var error = Assert.Throws<VolumeMountException>(() => directories.Ensure(source, wasUsed: false));
         Assert.Contains("volumes/copy-2 on node b", error.Message);
     }

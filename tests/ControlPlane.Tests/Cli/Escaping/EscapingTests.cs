@@ -42,7 +42,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "workflow stop r", "workflow retry r", "snapshot save FILES/snapshot",
         "job run true", "job list", "job logs j", "job fetch j", "job retry j", "job cancel j", "job delete j",
         "backup setup", "backup now", "backup disable",
-        "backup histories", "backup grant a.b --to a", "backup recover", "backup resume",
+        "backup histories", "backup grant a.b --to a", "backup recover", "backup resume", "volume erase kept-1",
         "deploy FILES --name web --from FILES/image.tar --command serve", "image push FILES/image.tar --name a:b",
         "app rollback -a web", "app config set A=b -a web", "app config unset A -a web", "app scale web=1 -a web",
         "app logs -a web", "app run true -a web", "app promote --to other -a web", "app destroy -a web --confirm web",
