@@ -88,7 +88,7 @@ internal sealed class HoldAdmission(PipelineContext context) : AdmissionPlugin
         if (!ClusterHold.IsIn(request.OldObject))
         {
             if (!ClusterHold.IsIn(request.Object)) return;
-            throw ApiErrors.Forbidden(request.Resource, request.Name, "only a restore with --hold can hold a cluster");
+            throw ApiErrors.Forbidden(request.Resource, request.Name, "only a restore can hold a cluster");
         }
 
         // The command that releases schedules must not skip the check that the original has stopped.

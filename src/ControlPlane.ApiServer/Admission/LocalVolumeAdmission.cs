@@ -85,7 +85,7 @@ internal sealed class LocalVolumeAdmission(IAuthorizer authorizer) : AdmissionPl
 
     private static IEnumerable<string> SchedulesOf(AdmissionRequest request, JsonObject? document) =>
         ClaimsOf(request.Resource, document).Select(claim => AnnotationOf(claim, LocalVolumeAnnotations.BackupSchedule))
-            .Where(schedule => schedule != "");
+            .Where(schedule => schedule is not ("" or LocalVolumeAnnotations.NoSchedule));
 
     // The object itself, or the templates from which controllers create claims with their own permissions.
     private static IEnumerable<JsonObject?> ClaimsOf(ResourceDescriptor resource, JsonObject? document)

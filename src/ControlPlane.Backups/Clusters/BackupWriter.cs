@@ -18,7 +18,9 @@ internal sealed class BackupWriter(BackupSettings settings, BackupSources source
         var name = newest.Text;
         var sizeBytes = 0L;
         var missingCount = 0;
-        using var storage = settings.Location.Open();
+        var largestBytes = 0L;
+        using var storage = settings.Location.Open(expectedBytes: () => largestBytes);
+        if (settings.Location.IsS3) largestBytes = await LargestBytesAsync(storage, stop);
         void Log(string what) =>
             logger.LogInformation("{What} backup {Name}: {Size}", what, name, ByteSize.Format(sizeBytes));
         await using (time.CreateTimer(_ => Log("still writing"), null, ProgressInterval, ProgressInterval))
@@ -50,6 +52,19 @@ internal sealed class BackupWriter(BackupSettings settings, BackupSources source
             async plain => missingCount = await BackupArchive.WriteAsync(
                 sources with { ReadKeys = ReadKeys }, plain, stop),
             plain => AgeFile.EncryptAsync(plain, output, settings.Recipients, stop));
+    }
+
+    // A role that may only write must still get its backups. The pruning reports the error.
+    private static async Task<long> LargestBytesAsync(IBackupStorage storage, CancellationToken stop)
+    {
+        try
+        {
+            return (await storage.ListAsync(stop)).Select(file => file.SizeBytes).DefaultIfEmpty().Max();
+        }
+        catch (IOException)
+        {
+            return 0;
+        }
     }
 
     private Dictionary<string, byte[]> ReadKeys()

@@ -1,25 +1,29 @@
+using System.Globalization;
 using System.Text;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Backups.Storage;
 using ControlPlane.Controllers.Runtime;
-using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Backups.Clusters;
 
 /// <summary>
-/// Writes the time to the cluster's own file in the backup storage during one term, so that a restored copy can tell
-/// an idle original from a lost one (ADR 245).
+/// Writes a file with the time in its name to the backup storage during one term, so that a restored copy can tell
+/// that an idle original still runs (ADR 245). No name is written twice, which some buckets forbid.
 /// </summary>
 internal sealed class OwnerHeartbeat(BackupConfiguration configuration, BackupOwnerRecord owners,
     BackupDirectories directories, ControllerContext context) : IController
 {
-    private const string DirectoryName = ".controlplane-owners";
+    public const string DirectoryName = ".controlplane-owners";
+
+    private const string TimeFormat = "yyyyMMdd'T'HHmmss.fff'Z'";
     private const int FileBytesMax = 64;
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(2);
 
-    // The uptime of the last attempt, by location.
-    private readonly Dictionary<string, TimeSpan> _attempts = [];
+    private readonly StorageWrites _writes = new("the heartbeat", directories, context);
+
+    // The uptime of the last heartbeat, by location.
+    private readonly Dictionary<string, TimeSpan> _writtenAt = [];
 
     public string Name => "backup-heartbeat";
 
@@ -27,27 +31,29 @@ internal sealed class OwnerHeartbeat(BackupConfiguration configuration, BackupOw
     public static async Task<DateTimeOffset?> ReadOfAncestorsAsync(
         BackupLocation location, BackupOwner owner, CancellationToken stop)
     {
-        using var root = location.Open();
-        if (owner.Ancestors.Count == 0 || !(await root.ListDirectoriesAsync(stop)).Contains(DirectoryName)) return null;
+        if (owner.Ancestors.Count == 0) return null;
         using var storage = location.Open(DirectoryName);
         var times = new List<DateTimeOffset?>();
-        foreach (var name in (await storage.ListAsync(stop)).Select(file => file.Name).Intersect(owner.Ancestors))
+        foreach (var name in await storage.ListNamesAsync(stop))
         {
-            await using var content = (await storage.ReadAsync(name, stop)).Content;
-            var start = new byte[FileBytesMax];
-            var count = await content.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, stop);
-            if (Timestamps.TryParse(Encoding.ASCII.GetString(start, 0, count).Trim(), out var time)) times.Add(time);
+            var parts = name.Split('-', 2);
+            if (!owner.Ancestors.Contains(parts[0])) continue;
+            times.Add(parts is [_, var time] ? Parse(time) : await ReadContentAsync(storage, name, stop));
         }
 
         return times.Max();
     }
 
+    /// <summary>Also deletes the owner's earlier heartbeats, where the storage allows that.</summary>
     public static async Task WriteAsync(
         BackupLocation location, BackupOwner owner, DateTimeOffset now, CancellationToken stop)
     {
         using var storage = location.Open(DirectoryName);
         using var content = new MemoryStream(Encoding.ASCII.GetBytes($"{Timestamps.Format(now)}\n"));
-        await storage.WriteAsync(owner.Id, content, stop);
+        var name = $"{owner.Id}-{now.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture)}";
+        await storage.WriteAsync(name, content, stop);
+        var earlier = (await storage.ListNamesAsync(stop)).Where(other => other.Split('-')[0] == owner.Id);
+        await storage.DeleteWhereAllowedAsync(earlier.Except([name]), stop);
     }
 
     public async Task RunAsync(CancellationToken stop)
@@ -60,24 +66,30 @@ internal sealed class OwnerHeartbeat(BackupConfiguration configuration, BackupOw
         await Task.Delay(Timeout.InfiniteTimeSpan, stop);
     }
 
+    private static DateTimeOffset? Parse(string text) => DateTimeOffset.TryParseExact(
+        text, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time) ? time : null;
+
+    // Release 0.7 wrote the time into a file with the owner's name.
+    private static async Task<DateTimeOffset?> ReadContentAsync(
+        IBackupStorage storage, string name, CancellationToken stop)
+    {
+        await using var content = (await storage.ReadAsync(name, stop)).Content;
+        var start = new byte[FileBytesMax];
+        var count = await content.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, stop);
+        return Timestamps.TryParse(Encoding.ASCII.GetString(start, 0, count).Trim(), out var time) ? time : null;
+    }
+
     private async Task WriteIfDueAsync(BackupLocation location, CancellationToken stop)
     {
         var uptime = context.Time.GetUptime();
-        if (_attempts.TryGetValue($"{location}", out var last) && uptime - last < ClusterHold.HeartbeatInterval) return;
-        _attempts[$"{location}"] = uptime;
-        if ((await directories.ReadAsync(location, stop)).Fault is DirectoryFault.Mount or DirectoryFault.Hung) return;
-        try
+        var isFresh = _writtenAt.TryGetValue($"{location}", out var last)
+            && uptime - last < ClusterHold.HeartbeatInterval;
+        if (isFresh) return;
+        var isWritten = await _writes.TryAsync(location, async () =>
         {
             var owner = await owners.GetAsync(context.Client, stop);
-
-            // A mount that hangs blocks its thread, which must not delay the end of the term.
-            await Task.Run(() => WriteAsync(location, owner, context.Time.GetUtcNow(), stop), stop).WaitAsync(stop);
-        }
-        catch (Exception failure)
-        {
-            // Whatever the storage throws, the next backup reports it.
-            stop.ThrowIfCancellationRequested();
-            context.Logger.LogDebug("cannot write the heartbeat to {Location}: {Reason}", location, failure.Message);
-        }
+            await WriteAsync(location, owner, context.Time.GetUtcNow(), stop);
+        }, stop);
+        if (isWritten) _writtenAt[$"{location}"] = uptime;
     }
 }

@@ -9,7 +9,8 @@ using ControlPlane.Controllers.Runtime;
 namespace ControlPlane.Backups.Holds;
 
 /// <summary>Runs the <see cref="HoldSteps"/> during one term. Without a hold, it only waits.</summary>
-internal sealed class HoldController(ControllerContext context) : IController
+/// <param name="startedAt">See <see cref="HoldSteps.StartedAt"/>.</param>
+internal sealed class HoldController(ControllerContext context, DateTimeOffset startedAt) : IController
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
     private static readonly byte[] Gate = Encoding.UTF8.GetBytes(ClusterHold.Gate);
@@ -40,6 +41,7 @@ internal sealed class HoldController(ControllerContext context) : IController
         var steps = new HoldSteps(context.Client, context.Time, stop)
         {
             OnError = (item, error) => tasks.Report(Name, error, item),
+            StartedAt = startedAt,
         };
         return Poll.UntilAsync(steps.StepAsync, Interval, Timeout.InfiniteTimeSpan, context.Time, stop);
     }

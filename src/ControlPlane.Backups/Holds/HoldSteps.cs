@@ -1,6 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Clusters;
+using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -19,12 +21,21 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
     /// <summary>Gets the name of an object whose write was rejected, which does not delay the others.</summary>
     public required Action<string, Exception> OnError { get; init; }
 
+    /// <summary>When this server started. A restore in place suspends no Job that is younger.</summary>
+    public DateTimeOffset StartedAt { get; init; } = DateTimeOffset.MaxValue;
+
     /// <returns>Whether the hold has ended, and nothing of it is left.</returns>
     public async Task<bool> StepAsync()
     {
         var hold = (await client.FindAsync(ClusterHold.Key, stop))?.ToDocument();
         var pods = await client.ListAsync<Pod>(ListQuery.All, stop);
         if (!ClusterHold.IsIn(hold)) return await ReleaseAsync(pods);
+        if (hold.TextOrNull("data", ClusterHold.InPlaceKey) is { } mode)
+        {
+            await ResumeInPlaceAsync(pods, keepsSchedules: mode == ClusterHold.KeepsSchedules);
+            return false;
+        }
+
         await DeleteOrphanedPodsAsync(pods);
         if (hold.At("data", ClusterHold.SinceKey) is null) await PrepareAsync(pods);
         else await StartDatabasesAsync(pods);
@@ -46,8 +57,38 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
     private Task DeleteAsync(Pod pod) =>
         client.DeleteIfExistsAsync(pod.ToKey(), new(GracePeriodSeconds: 0, Uid: pod.Metadata.Uid), stop);
 
+    private async Task ResumeInPlaceAsync(List<Pod> pods, bool keepsSchedules)
+    {
+        var jobs = await SuspendJobsAsync(createdBefore: StartedAt);
+
+        // An agent that has cleaned up after such a pod would run it again.
+        foreach (var pod in pods.Where(pod => !pod.IsFinished && jobs.Contains(pod.Metadata.ControllerRef?.Uid)))
+        {
+            await DeleteAsync(pod);
+        }
+
+        await new Resumption(client, stop).RunAsync(keepsSchedules);
+    }
+
+    /// <returns>The UIDs of the unfinished Jobs, which the original may have finished since the backup.</returns>
+    private async Task<HashSet<string?>> SuspendJobsAsync(DateTimeOffset createdBefore)
+    {
+        var patch = new JsonObject { ["spec"] = new JsonObject { ["suspend"] = true } };
+        patch.Metadata().ObjectOrNew("labels")[RestoredWork.SuspendedLabel] = "true";
+        var jobs = (await client.ListAsync<Job>(ListQuery.All, stop))
+            .FindAll(job => !job.IsFinished && job.Metadata.CreationTimestamp < createdBefore);
+        foreach (var job in jobs.Where(job => job.Spec.Suspend != true))
+        {
+            await client.MergePatchAsync(job.ToKey(), patch, stop).OrNullIfNotFound();
+        }
+
+        return [.. jobs.Select(job => job.Metadata.Uid)];
+    }
+
     private async Task PrepareAsync(List<Pod> pods)
     {
+        await SuspendJobsAsync(createdBefore: DateTimeOffset.MaxValue);
+
         // No gate can be added to a pod. Their replacements get it. A node that returns would repeat a task that has
         // finished since the backup.
         var startable = pods.Where(pod => !pod.IsBound || pod.Spec.RestartPolicy is "Never" or "OnFailure");

@@ -21,11 +21,15 @@ internal sealed record BackupLocation
     public bool IsReadOnly { get; init; }
 
     /// <param name="directory">Relative to the location, without a final slash.</param>
-    public IBackupStorage Open(string directory = "")
+    /// <param name="expectedBytes">See <see cref="S3Storage.ExpectedBytes"/>.</param>
+    public IBackupStorage Open(string directory = "", Func<long>? expectedBytes = null)
     {
         IBackupStorage storage = _s3 is null
             ? new DirectoryStorage(Path.Join(_text, directory))
-            : new S3Storage(_s3 with { Prefix = directory == "" ? _s3.Prefix : $"{_s3.Prefix}{directory}/" });
+            : new S3Storage(_s3 with { Prefix = directory == "" ? _s3.Prefix : $"{_s3.Prefix}{directory}/" })
+            {
+                ExpectedBytes = expectedBytes,
+            };
         return IsReadOnly ? new ReadOnlyStorage(storage) : storage;
     }
 

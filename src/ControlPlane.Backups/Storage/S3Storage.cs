@@ -10,7 +10,8 @@ namespace ControlPlane.Backups.Storage;
 /// <summary>Stores backups in S3 or a compatible service.</summary>
 internal sealed class S3Storage : IBackupStorage
 {
-    private const int PartBytesMin = 16 << 20, PartsPerSize = 1000, DoublingsMax = 6;
+    private const int PartBytesMin = 16 << 20, PartBytesMax = 1 << 30, PartsMax = 10_000;
+    private const int SingleRequestBytesMax = 64 << 10;
 
     private readonly S3Location _location;
     private readonly S3Timeouts _timeouts;
@@ -47,27 +48,43 @@ internal sealed class S3Storage : IBackupStorage
 
     private string Bucket => _location.Bucket;
 
+    /// <summary>Estimates the size of an upload. Called once the upload has filled its first part.</summary>
+    public Func<long>? ExpectedBytes { get; init; }
+
     /// <summary>
-    /// S3 allows 10,000 parts, and the size of a stream is unknown. So parts grow, until they reach its limit of 5 TB.
+    /// S3 allows 10,000 parts, and R2 requires that all but the last have one size. The result leaves room for twice
+    /// the estimate.
     /// </summary>
-    public static int PartBytesOf(int index) => PartBytesMin << Math.Min(index / PartsPerSize, DoublingsMax);
+    public static int PartBytesFor(long expectedBytes) =>
+        (int)Math.Clamp(expectedBytes / (PartsMax / 2), PartBytesMin, PartBytesMax);
 
     public async Task WriteAsync(string name, Stream content, CancellationToken stop)
     {
         var key = _location.Prefix + name;
+        if (content is MemoryStream { Length: <= SingleRequestBytesMax } small)
+        {
+            await PutAsync(key, small.ToArray(), stop);
+            return;
+        }
+
         var upload = await _requests.SendAsync(token => _client.InitiateMultipartUploadAsync(Bucket, key, token), stop);
         try
         {
-            var part = new byte[PartBytesOf(0)];
+            var part = new byte[PartBytesMin];
+            var size = await FillAsync(part);
+            if (size == part.Length && PartBytesFor(ExpectedBytes?.Invoke() ?? 0) is > PartBytesMin and var partBytes)
+            {
+                Array.Resize(ref part, partBytes);
+                size += await FillAsync(part.AsMemory(size));
+            }
+
             var parts = new List<PartETag>();
             var totalBytes = 0L;
-            while (true)
+            for (; size > 0; size = await FillAsync(part))
             {
-                var size = await content.ReadAtLeastAsync(part, part.Length, throwOnEndOfStream: false, stop);
-                if (size == 0) break;
+                if (parts.Count == PartsMax) throw new IOException($"{_location}: {name} exceeds {PartsMax} parts");
                 parts.Add(await UploadAsync(key, upload.UploadId, parts.Count + 1, new(part, 0, size), stop));
                 totalBytes += size;
-                if (PartBytesOf(parts.Count) > part.Length) part = new byte[PartBytesOf(parts.Count)];
             }
 
             await CompleteAsync(key, upload.UploadId, parts, totalBytes, stop);
@@ -79,6 +96,9 @@ internal sealed class S3Storage : IBackupStorage
             await abort.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
+
+        ValueTask<int> FillAsync(Memory<byte> buffer) =>
+            content.ReadAtLeastAsync(buffer, buffer.Length, throwOnEndOfStream: false, stop);
     }
 
     public async Task<(Stream Content, long SizeBytes)> ReadAsync(string name, CancellationToken stop)
@@ -137,6 +157,16 @@ internal sealed class S3Storage : IBackupStorage
             throw new IOException($"{_location}: the listing is truncated and does not continue; check the service");
         }
     }
+
+    private Task PutAsync(string key, byte[] content, CancellationToken stop) =>
+        _requests.SendAsync(token => _client.PutObjectAsync(new PutObjectRequest
+        {
+            BucketName = Bucket,
+            Key = key,
+            InputStream = new MemoryStream(content),
+            MD5Digest = Convert.ToBase64String(MD5.HashData(content)),
+            UseChunkEncoding = false,
+        }, token), stop);
 
     private async Task<PartETag> UploadAsync(
         string key, string uploadId, int number, ArraySegment<byte> part, CancellationToken stop)

@@ -32,6 +32,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
     private readonly Informer _nodes = context.Informers.For(Node.Resource);
     private readonly Informer _pods = context.Informers.For(Pod.Resource);
     private readonly Informer _namespaces = context.Informers.For(Namespace.Resource);
+    private readonly DateTimeOffset _startedAt = context.Time.GetUtcNow();
     private Dictionary<(string Uid, string Subject), TimeSpan> _warnedAt = [];
 
     public Informer[] Informers => [_claims, _volumes, _backups, _restores, _nodes, _pods, _namespaces];
@@ -49,7 +50,7 @@ internal sealed class ClaimMonitor(ControllerContext context)
 
     /// <summary>Returns the states of the bound claims that have a schedule or lack a backup.</summary>
     public async Task<List<(string Name, ScheduleState State)>> CheckAsync(
-        TaskSupervisor tasks, DirectoryState directory)
+        TaskSupervisor tasks, DirectoryState directory, bool hasStorage)
     {
         var states = new List<(string, ScheduleState)>();
         _warnedAt = _warnedAt.Where(pair => context.Time.GetUptime() - pair.Value < WarningInterval).ToDictionary();
@@ -64,22 +65,38 @@ internal sealed class ClaimMonitor(ControllerContext context)
             var node = stored?.LocalNode;
             if (node is not null) Advise(item, node, backups);
             if (node is not null) await UnmarkIfServedAsync(item, stored!, tasks.Stopping);
-            if (claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule) is [_, ..] cron)
-            {
-                var createdAt = claim.Metadata.CreationTimestamp;
-                var since = directory.ChangedAt > createdAt ? directory.ChangedAt.Value : createdAt;
-                var state = ScheduleState.Of(cron, since, backups, context.Time.GetUtcNow());
-                var isRejected = state.IsDue && !await TryStartAsync(item, backups, tasks.Stopping);
-                states.Add(($"{item.Namespace}/{item.Name}", isRejected ? state with { IsFailing = true } : state));
-            }
-            else if (node is not null && !DisposableClaims.Includes(claim.Metadata)
-                && !DatabaseMembers.IsAdded(claim.Metadata))
-            {
-                var state = ScheduleState.OfUnscheduled(backups, context.Time.GetUtcNow());
-                if (state.IsMissing) states.Add(($"{item.Namespace}/{item.Name}", state));
-            }
+            if (StateOf(claim, stored, backups, directory, hasStorage) is not { } state) return;
+            var isRejected = state.IsDue && !await TryStartAsync(item, backups, tasks.Stopping);
+            states.Add(($"{item.Namespace}/{item.Name}", isRejected ? state with { IsFailing = true } : state));
         });
         return states;
+    }
+
+    /// <returns>Null if the claim needs no backup.</returns>
+    private ScheduleState? StateOf(PersistentVolumeClaim claim, PersistentVolume? volume,
+        IEnumerable<VolumeBackup> backups, DirectoryState directory, bool hasStorage)
+    {
+        var now = context.Time.GetUtcNow();
+        var schedule = claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule);
+        if (schedule == LocalVolumeAnnotations.NoSchedule) return null;
+        if (schedule is [_, ..])
+        {
+            var createdAt = claim.Metadata.CreationTimestamp;
+            var since = directory.ChangedAt > createdAt ? directory.ChangedAt.Value : createdAt;
+            return ScheduleState.Of(schedule, since, backups, now);
+        }
+
+        if (volume?.LocalNode is null || DisposableClaims.Includes(claim.Metadata)) return null;
+        if (DatabaseMembers.IsAdded(claim.Metadata)) return null;
+
+        // An app or a database gives its claims a schedule, unless its settings opt out.
+        if (!hasStorage || claim.Metadata.Labels?.ContainsKey(AppLabels.App) == true)
+        {
+            return ScheduleState.OfUnscheduled(backups, now) is { IsMissing: true } missing ? missing : null;
+        }
+
+        var hasData = volume.Status.Reason == PersistentVolume.DirectoryCreated;
+        return hasData ? ScheduleState.OfDefault(claim.Metadata, backups, _startedAt, now) : null;
     }
 
     /// <summary>Returns the claims whose data is on a node that was deleted, as NAMESPACE/NAME.</summary>

@@ -1,4 +1,7 @@
+using System.Security.Cryptography;
+using System.Text;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Backups.Clusters;
 
@@ -17,6 +20,26 @@ internal sealed record ScheduleState(bool IsDue, bool IsFailing, bool IsStale)
             IsMissing = !backups.Any(backup => backup.Status.Phase == VolumeCopyPhase.Succeeded
                 && backup.Metadata.CreationTimestamp > now.AddDays(-7)),
         };
+
+    /// <summary>Returns the state of a claim that has no schedule of its own, and is backed up nightly.</summary>
+    /// <param name="watchedSince">When this leader started. The first backups are spread over the day after it.</param>
+    public static ScheduleState OfDefault(
+        ObjectMeta claim, IEnumerable<VolumeBackup> backups, DateTimeOffset watchedSince, DateTimeOffset now)
+    {
+        const int MinutesPerDay = 24 * 60;
+        var minute = BitConverter.ToUInt16(SHA256.HashData(Encoding.UTF8.GetBytes(claim.Uid))) % MinutesPerDay;
+        var createdAt = claim.CreationTimestamp;
+        var recently = new[] { createdAt, now.AddDays(-2) }.Max();
+        if (backups.Any(backup => backup.Metadata.CreationTimestamp >= recently))
+        {
+            return Of($"{minute % 60} {2 + minute / 60 % 3} * * *", createdAt, backups, now);
+        }
+
+        // A claim that lives for less than an hour costs no storage.
+        var since = new[] { createdAt.AddHours(1), watchedSince }.Max();
+        var first = new DateTimeOffset(since.UtcDateTime.Date, TimeSpan.Zero) + Saturating.Seconds(60L * minute);
+        return new(IsDue: now >= (first < since ? first.AddDays(1) : first), IsFailing: false, IsStale: false);
+    }
 
     /// <param name="createdAt">The claim's creation time. Earlier backups are of another claim with its name.</param>
     public static ScheduleState Of(

@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Backups.Clusters;
 using ControlPlane.Backups.Storage;
 using ControlPlane.Databases.Objects;
@@ -49,7 +50,7 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
         await slots.WaitAsync(_stop);
         try
         {
-            await CopyAsync(stored, file, ExportAsync);
+            await CopyAsync(stored, file, Quantity.Parse(volume.Spec.Capacity!["storage"]).Value, ExportAsync);
         }
         finally
         {
@@ -133,9 +134,11 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
     }
 
     // An archive cannot take back what it has, so reading changed files again starts a new one.
-    private async Task CopyAsync(ClaimBackups stored, string file, Func<Stream, Task> export)
+    private async Task CopyAsync(ClaimBackups stored, string file, long capacityBytes, Func<Stream, Task> export)
     {
-        using var storage = settings.StorageOf(file);
+        // An agent before 0.8 may not have reported the volume's usage yet.
+        using var storage = settings.Location.Open(Path.GetDirectoryName(file)!,
+            () => operation.Progress.TotalBytes is > 0 and var usedBytes ? usedBytes : capacityBytes);
         var started = operation.Time.GetTimestamp();
         operation.Step = "copying";
         for (var attempt = 1; ; attempt++)

@@ -63,6 +63,9 @@ internal sealed class VolumeCopyController : IController
 
     public string Name => Component;
 
+    // The locations are empty if the settings are invalid.
+    private bool HasStorage => _backups.Locations.Count > 0 && _backups.VolumesOf(_backups.Setup) is not null;
+
     private VolumeBackupSettings Settings => _backups.VolumesOf(_backups.Setup) ?? throw new VolumeCopyException(
         "volume backups are off; an administrator turns them on with `controlplane backup setup`")
     {
@@ -79,7 +82,7 @@ internal sealed class VolumeCopyController : IController
             tasks.Every("volume-schedules", Interval, async _ =>
             {
                 var states = _backups.IsHeld() ? []
-                    : await _claims.CheckAsync(tasks, await UpdateDirectoriesAsync(tasks.Stopping));
+                    : await _claims.CheckAsync(tasks, await UpdateDirectoriesAsync(tasks.Stopping), HasStorage);
                 _metrics.Stranded = _claims.FindStranded();
                 _metrics.Overfull = _claims.FindOverfull();
                 _metrics.UnlockedDatabases = _claims.FindUnlockedDatabases();

@@ -76,7 +76,8 @@ internal sealed class WalArchiver(
     private List<(Pod Pod, string Claim)> PodsOf(ResourceObject item)
     {
         var claim = item.As<PersistentVolumeClaim>();
-        if (claim.Metadata.Annotations?.ContainsKey(LocalVolumeAnnotations.BackupSchedule) != true) return [];
+        var schedule = claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule);
+        if (schedule is null or LocalVolumeAnnotations.NoSchedule) return [];
         var pods = DatabaseVolumes.PodsOf(claim, name => _pods.Cache.Get(item.Namespace, name)?.As<Pod>());
         return pods.FindAll(one => one.Pod is { IsReady: true, IsAlive: true } && IsLocal(one.Claim)
             && one.Pod.Spec.Containers.SelectMany(container => container.Env)

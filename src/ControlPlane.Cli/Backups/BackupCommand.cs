@@ -61,28 +61,31 @@ internal static class BackupCommand
             var place = parsed.GetValue(location)!;
             var keys = parsed.GetValue(identity) is { } path ? AgeKeys.ReadFile("--identity", path) : null;
             using var storage = new BackupLocation(place).Open();
-            var files = new List<(string Name, long SizeBytes)>();
-            foreach (var file in (await storage.ListAsync(stop)).OrderBy(file => file.Name, StringComparer.Ordinal))
-            {
-                if (!file.Name.EndsWith(BackupName.Extension, StringComparison.Ordinal)) continue;
-                if (keys is null || await IsForAsync(storage, file.Name, keys, stop)) files.Add(file);
-            }
-
+            var files = await FindAsync(storage, keys, stop);
             var rows = files.Select(file => (string[])[Path.Join(place, file.Name), ByteSize.Format(file.SizeBytes)]);
             var items = files.Select(
                 file => new JsonObject { ["backup"] = Path.Join(place, file.Name), ["sizeBytes"] = file.SizeBytes });
             if (json.IsWanted(parsed)) terminal.Out.WriteJson(JsonOutput.ListOf(items));
             else if (files.Count > 0) new TablePrinter(terminal.Out).Print([["BACKUP", "SIZE"], .. rows]);
             else terminal.Error.WriteLine($"no backups in {place}{(keys is null ? "" : " for that key")}");
-            if (files.DistinctBy(file => BackupName.Parse(file.Name)?.Owner).Count() > 1)
-            {
-                terminal.Error.WriteLine("Note: several clusters or restored copies wrote these, so the last may not "
-                    + "be the one that you want. Each has its own ID at the end of the name.");
-            }
-
             return ExitCode.Success;
         });
         return list;
+    }
+
+    /// <summary>Returns the backups of clusters in a location, oldest first.</summary>
+    /// <param name="keys">Selects those that one of them opens. Null for all.</param>
+    public static async Task<List<(string Name, long SizeBytes)>> FindAsync(
+        IBackupStorage storage, List<byte[]>? keys, CancellationToken stop)
+    {
+        var files = new List<(string Name, long SizeBytes)>();
+        foreach (var file in (await storage.ListAsync(stop)).OrderBy(file => file.Name, StringComparer.Ordinal))
+        {
+            if (!file.Name.EndsWith(BackupName.Extension, StringComparison.Ordinal)) continue;
+            if (keys is null || await IsForAsync(storage, file.Name, keys, stop)) files.Add(file);
+        }
+
+        return files;
     }
 
     private static async Task<bool> IsForAsync(
@@ -103,7 +106,7 @@ internal static class BackupCommand
 
     private static CommandWithExamples Restore(Terminal terminal)
     {
-        var source = new Argument<string>("BACKUP") { Description = "A file or S3 URL from `backup list`" };
+        var source = new Argument<string>("BACKUP") { Description = "A location, or a file from `backup list`" };
         var identity = new Option<string>("--identity")
         {
             Description = "File with the private key, from `backup keygen` or age-keygen",

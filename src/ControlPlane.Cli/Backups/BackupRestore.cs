@@ -22,7 +22,7 @@ internal sealed class BackupRestore(RestoreTarget target, int apiPort, Terminal 
         return [.. published.Where(Path.Exists), .. Directory.GetDirectories(target.Data, $"{StagingPrefix}*")];
     }
 
-    /// <param name="source">A file or an S3 URL.</param>
+    /// <param name="source">A file or an S3 URL, or a location for its last backup.</param>
     /// <param name="identity">The file with the private key.</param>
     public async Task RunAsync(string source, string identity, CancellationToken stop)
     {
@@ -32,13 +32,14 @@ internal sealed class BackupRestore(RestoreTarget target, int apiPort, Terminal 
             throw new UserException($"{existing} exists: a restore never overwrites data; use another --data");
         }
 
+        source = await ResolveAsync(source, keys, stop);
         var parent = target.IsDryRun ? Path.GetTempPath() : target.Data;
         var staging = Path.Combine(parent, $"{StagingPrefix}{Guid.NewGuid()}");
         AtomicFile.CreateDirectory(staging);
         try
         {
             await ExtractAsync(source, keys, staging, stop);
-            Publish(staging);
+            Publish(staging, await LoadJournalAsync(source, keys, stop));
             ReportImages(staging);
         }
         finally
@@ -47,10 +48,52 @@ internal sealed class BackupRestore(RestoreTarget target, int apiPort, Terminal 
         }
     }
 
-    private void Publish(string staging)
+    private static BackupLocation LocationOf(string file) =>
+        new(Path.GetFileName(file) == file ? "." : file[..^Path.GetFileName(file).Length]);
+
+    private async Task<string> ResolveAsync(string source, List<byte[]> keys, CancellationToken stop)
+    {
+        var isPrefix = source.StartsWith("s3://", StringComparison.Ordinal)
+            && !source.EndsWith(".age", StringComparison.Ordinal);
+        if (!isPrefix && !Directory.Exists(source)) return source;
+        using var storage = new BackupLocation(source).Open();
+        var backups = (await BackupCommand.FindAsync(storage, keys, stop)).Select(file => BackupName.Parse(file.Name));
+        var lasts = backups.OfType<BackupName>().OrderByDescending(backup => backup.Time)
+            .DistinctBy(backup => backup.Owner).Select(backup => Path.Join(source, backup.Text)).ToList();
+        if (lasts.Count == 0) throw new UserException($"{source} has no backup that --identity opens");
+        if (lasts.Count > 1)
+        {
+            throw new UserException(
+                $"several clusters or restored copies have written to {source}; name the last backup of one", lasts);
+        }
+
+        terminal.Out.WriteLine($"using {lasts[0]}");
+        return lasts[0];
+    }
+
+    private async Task<CredentialJournal?> LoadJournalAsync(string source, List<byte[]> keys, CancellationToken stop)
+    {
+        if (BackupName.Parse(source)?.Owner is not [_, ..] owner) return null;
+        try
+        {
+            return await CredentialJournal.LoadAsync(LocationOf(source), owner, keys, stop);
+        }
+        catch (Exception failure) when (failure is IOException or InvalidDataException or UnauthorizedAccessException)
+        {
+            terminal.Error.WriteLine($"warning: cannot read the record of later revocations: {failure.Message}");
+            return null;
+        }
+    }
+
+    private void Publish(string staging, CredentialJournal? journal)
     {
         var hosts = target.Members.Select(one => one.Address[..one.Address.LastIndexOf(':')]).Distinct().ToList();
         var pki = PkiDirectory.OpenOrCreate(staging, [.. hosts.Select(one => one.Trim('[', ']'))], TimeProvider.System);
+        if (journal is not null && JournaledKeys.Apply(journal.Keys, pki))
+        {
+            terminal.Out.WriteLine("uses the keys of a rotation after the backup");
+        }
+
         SnapshotCommand.Restore(Path.Combine(staging, BackupArchive.Snapshot), target, terminal, () =>
         {
             foreach (var part in Parts.Where(part => Directory.Exists(Path.Combine(staging, part))))
@@ -61,7 +104,7 @@ internal sealed class BackupRestore(RestoreTarget target, int apiPort, Terminal 
             var kubeconfig = Path.GetFullPath(Path.Combine(target.Data, "kubeconfig"));
             AdminKubeConfig.Write(kubeconfig, [.. hosts.Select(host => new Uri($"https://{host}:{apiPort}"))], pki);
             terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
-        });
+        }, journal);
     }
 
     // Incomplete images fail a verification, but must not prevent the recovery of everything else.
@@ -79,12 +122,8 @@ internal sealed class BackupRestore(RestoreTarget target, int apiPort, Terminal 
     private async Task ExtractAsync(string source, List<byte[]> keys, string directory, CancellationToken stop)
     {
         var name = Path.GetFileName(source);
-        if (name.Length == 0 || Directory.Exists(source))
-        {
-            throw new InputException($"specify one of the backups that `controlplane backup list {source}` shows");
-        }
-
-        using var storage = new BackupLocation(name == source ? "." : source[..^name.Length]).Open();
+        if (name.Length == 0) throw new InputException($"{source} does not exist; name a backup, or its location");
+        using var storage = LocationOf(source).Open();
         var (content, sizeBytes) = await storage.ReadAsync(name, stop);
         var doneBytes = 0L;
         try

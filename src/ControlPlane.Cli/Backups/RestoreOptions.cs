@@ -12,8 +12,11 @@ internal sealed record RestoreTarget(
 
     public bool HoldsSchedules { get; init; }
 
-    /// <summary>Includes <see cref="HoldsSchedules"/>.</summary>
+    /// <summary>Whether even a restore in place waits for <c>backup resume</c>.</summary>
     public bool HoldsCluster { get; init; }
+
+    /// <summary>Whether it is restored on the host of the original's only server, which is stopped.</summary>
+    public bool ReplacesServer { get; init; }
 
     /// <summary>Whether to omit the advice on how to start the server.</summary>
     public bool IsStartedByCaller { get; init; }
@@ -52,15 +55,8 @@ internal sealed class RestoreOptions
 
     private readonly Option<bool> _dryRun = new("--dry-run") { Description = "Validate without writing anything" };
 
-    private readonly Option<bool> _hold = new("--hold-schedules")
-    {
-        Description = "Start no CronJob, Workflow or step until you release them; must be the same on each server",
-    };
-
-    private readonly Option<bool> _holdCluster = new("--hold")
-    {
-        Description = "Run only databases, and write no backups, until `backup resume`; the same on each server",
-    };
+    private readonly Option<bool> _hold = new("--hold-schedules") { Hidden = true };
+    private readonly Option<bool> _holdCluster = new("--hold") { Hidden = true };
 
     public static RestoreOptions AddTo(Command command)
     {

@@ -1,88 +1,145 @@
 using System.CommandLine;
+using System.Net;
+using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Api.Quantities;
+using ControlPlane.Backups.Holds;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Cli.Runtime.Follow;
 
 namespace ControlPlane.Cli.Backups;
 
 /// <summary><c>controlplane backup resume</c>: ends a <see cref="ClusterHold"/>.</summary>
-internal static class ResumeCommand
+internal sealed class ResumeCommand(Cluster cluster, Terminal terminal, CancellationToken stop)
 {
     // Allows for an election, and for a slow write.
-    private static readonly TimeSpan Silence = 2 * ClusterHold.HeartbeatInterval;
+    private static readonly TimeSpan Silence = ClusterHold.HeartbeatInterval + TimeSpan.FromMinutes(1);
+
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(3);
 
     public static Command Create(Terminal terminal)
     {
-        var force = new Option<bool>("--force") { Description = "Even if the original has written since the restore" };
+        var poweredOff = new Option<bool>("--powered-off") { Description = "Confirm that the original is off" };
+        var force = new Option<bool>("--force") { Description = "Even if the original seems to run" };
         var holdSchedules = new Option<bool>("--hold-schedules") { Description = "Keep CronJobs and Workflows held" };
-        var command = new CommandWithExamples(
-            "resume", "Let a cluster that was restored with --hold take the place of its original.", """
-            controlplane backup resume
-            """) { force, holdSchedules };
+        var command = new CommandWithExamples("resume", "Let a restored cluster take the place of its original.", """
+            controlplane backup resume --powered-off
+            """) { poweredOff, force, holdSchedules };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, stop) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var hold = (await cluster.Client.FindAsync(ClusterHold.Key, stop))?.ToDocument();
-            if (hold is null)
-            {
-                terminal.Out.WriteLine("the cluster is not held");
-                return ExitCode.Success;
-            }
-
-            if (ClusterHold.IsIn(hold))
-            {
-                if (!parsed.GetValue(force)) await RequireSilentOriginalAsync(cluster, hold, terminal, stop);
-                var patch = new JsonObject { ["data"] = new JsonObject { [ClusterHold.ScopeKey] = null } };
-                await cluster.Client.MergePatchAsync(ClusterHold.Key, patch, stop);
-            }
-
-            if (!parsed.GetValue(holdSchedules)) await cluster.Client.DeleteIfExistsAsync(ClusterHold.Key, stop);
-            terminal.Out.WriteLine(parsed.GetValue(holdSchedules) ? $"Resumed, but {ScheduleHold.Message}" : "Resumed");
-            if (hold.TextOrNull("data", ClusterSettings.FloatingAddressKey) is { } address)
-            {
-                terminal.Out.WriteLine($"To claim its address, run: controlplane setup --floating-address {address}");
-            }
-
+            await new ResumeCommand(cluster, terminal, stop)
+                .RunAsync(parsed.GetValue(poweredOff), parsed.GetValue(force), parsed.GetValue(holdSchedules));
             return ExitCode.Success;
         });
         return command;
     }
 
-    private static async Task RequireSilentOriginalAsync(
-        Cluster cluster, JsonObject hold, Terminal terminal, CancellationToken stop)
+    private async Task RunAsync(bool isPoweredOff, bool isForced, bool keepsSchedules)
     {
-        if (!hold.TryGetTime(out var since, "data", ClusterHold.SinceKey))
+        var hold = await Poll.UntilAsync(
+            async () => (await cluster.Client.FindAsync(ClusterHold.Key, stop))?.ToDocument(),
+            one => !ClusterHold.IsIn(one) || one.At("data", ClusterHold.SinceKey) is not null,
+            TimeSpan.FromMilliseconds(250), TimeSpan.FromMinutes(1), TimeProvider.System, stop);
+        if (hold is null)
         {
-            throw new UserException("the leader is still preparing the restored cluster; try again");
+            terminal.Out.WriteLine("the cluster is not held");
+            return;
         }
 
-        var storage = await BackupHistories.ListAsync(cluster, null, stop);
-        if (storage.OriginalHasHeartbeat && !(storage.LastWriteOfOriginal > since))
+        if (ClusterHold.IsIn(hold))
         {
-            var time = TimeProvider.System;
+            // Until then, the leader has not suspended the Jobs.
+            if (!hold.TryGetTime(out var since, "data", ClusterHold.SinceKey))
+            {
+                throw new UserException("the leader is still preparing the restored cluster; try again");
+            }
 
-            // The leader's clock may be ahead of this one.
-            var left = Math.Clamp((since + Silence - time.GetUtcNow()).TotalSeconds, 0, Silence.TotalSeconds);
-            if (left >= 1) terminal.Error.WriteLine($"waiting {left:0} s to see whether the original still runs");
-            await Task.Delay(Saturating.Seconds(left), time, stop);
-            storage = await BackupHistories.ListAsync(cluster, null, stop);
+            if (!isForced) await RequireOriginalOffAsync(hold, since, isPoweredOff);
+            await ResumeAsync(keepsSchedules);
+        }
+        else if (!keepsSchedules)
+        {
+            await cluster.Client.DeleteIfExistsAsync(ClusterHold.Key, stop);
         }
 
-        var last = storage.LastWriteOfOriginal;
-        if (last > since)
+        terminal.Out.WriteLine(keepsSchedules ? $"Resumed, but {ScheduleHold.Message}" : "Resumed");
+        if (hold.TextOrNull("data", ClusterSettings.FloatingAddressKey) is { } address)
         {
-            throw new UserException($"the original cluster still runs: it wrote to the backup storage at {last:u}, "
-                + $"after this one started at {since:u}. If it is off by now, add --force; this cluster lacks its "
-                + "later changes");
+            terminal.Out.WriteLine($"To claim its address, run: controlplane setup --floating-address {address}");
+        }
+    }
+
+    private async Task ResumeAsync(bool keepsSchedules)
+    {
+        var resumption = new Resumption(cluster.Client, stop);
+        var passed = await resumption.FindPassedSlotsAsync(TimeProvider.System.GetUtcNow());
+        var jobs = await resumption.FindSuspendedJobsAsync();
+        await resumption.RunAsync(keepsSchedules);
+        foreach (var (name, slot) in passed) terminal.Out.WriteLine($"Skipped the runs of {name} since {slot}");
+        if (jobs.Count == 0) return;
+        terminal.Out.WriteLine("These Jobs are suspended, because the original may have run them: "
+            + $"{string.Join(", ", jobs)}. Delete each, or resume it with: {RestoredWork.ResumeJobCommand}");
+    }
+
+    private async Task RequireOriginalOffAsync(JsonObject hold, DateTimeOffset since, bool isPoweredOff)
+    {
+        if (await FindRespondingAsync(hold) is { } server)
+        {
+            throw new UserException($"the original cluster still runs: its server {server} responds. Power it off or, "
+                + "if another host has that address now, add --force");
         }
 
-        if (storage.OriginalHasHeartbeat) return;
-        terminal.Error.WriteLine($"The original has written no backup since {since:u}. An idle one of a release before "
-            + "0.7 looks the same, so make sure that it is off.");
+        var last = (await BackupHistories.ListAsync(cluster, null, stop)).LastWriteOfOriginal;
+        if (last + Silence > TimeProvider.System.GetUtcNow())
+        {
+            throw new UserException("the original cluster still runs, or has only just stopped: it wrote to the "
+                + $"backup storage at {last:u}. Try again after {last + Silence:u} or, if it is off, add --force");
+        }
+
+        if (!isPoweredOff)
+        {
+            throw new UserException("the original is silent, but may only be cut off, and both clusters would then run "
+                + "the apps and schedules. Make sure that its hosts are off, and add --powered-off");
+        }
+
+        if (last > since) terminal.Error.WriteLine($"warning: the original had later changes, until {last:u}");
+    }
+
+    /// <summary>Returns a peer address of the original that accepts connections, or null.</summary>
+    private async Task<string?> FindRespondingAsync(JsonObject hold)
+    {
+        var endpoints = await cluster.Client.FindAsync(new(Endpoints.Resource, "default", "kubernetes"), stop);
+        var own = endpoints?.ToDocument().Items("subsets").SelectMany(subset => subset.Items("addresses"))
+            .Select(address => address.Text("ip")).ToList() ?? [];
+        foreach (var address in hold.Text("data", RestoreHold.OriginalKey).Split(' '))
+        {
+            if (!Uri.TryCreate($"tcp://{address}", UriKind.Absolute, out var uri)) continue;
+            if (uri.IsLoopback || uri.Port < 0 || own.Contains(uri.IdnHost)) continue;
+            if (await AcceptsAsync(new DnsEndPoint(uri.IdnHost, uri.Port))) return address;
+        }
+
+        return null;
+    }
+
+    private async Task<bool> AcceptsAsync(EndPoint server)
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        timeout.CancelAfter(ConnectTimeout);
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await socket.ConnectAsync(server, timeout.Token);
+            return true;
+        }
+        catch (Exception silence) when (silence is SocketException or OperationCanceledException)
+        {
+            stop.ThrowIfCancellationRequested();
+            return false;
+        }
     }
 }

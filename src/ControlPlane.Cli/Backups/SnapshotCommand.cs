@@ -1,10 +1,9 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.Backups.Clusters;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Replica.Offline;
 
@@ -95,22 +94,26 @@ internal static class SnapshotCommand
     }
 
     /// <param name="restoreFiles">Adds keys and blobs once the snapshot is verified, except in a dry run.</param>
-    public static void Restore(string file, RestoreTarget target, Terminal terminal, Action? restoreFiles = null)
+    /// <param name="journal">The latest state of the credentials, or null if that is unknown.</param>
+    public static void Restore(string file, RestoreTarget target, Terminal terminal, Action? restoreFiles = null,
+        CredentialJournal? journal = null)
     {
+        var credentials = new RestoredCredentials(Read(file, CredentialJournal.ObjectsIn), journal);
+        List<byte[]> omitted = [.. credentials.Revoked.Select(item => ObjectKeys.Of(item.Key))];
+
         // A backup is restored without the old servers' addresses, to which agents and pods would keep connecting.
-        // `snapshot restore` keeps every object, and derives the same cluster ID as the releases.
-        var servers = restoreFiles is null ? null : ObjectKeys.Of(Endpoints.Resource, "default", "kubernetes");
-        (byte[], byte[])? hold = target.HoldsSchedules || target.HoldsCluster ? HoldRecord(target) : null;
-        var plan = Read(file, path => RestorePlan.Of(path, target.Name, target.Members, target.Token, servers, hold));
+        if (restoreFiles is not null) omitted.Add(ObjectKeys.Of(Endpoints.Resource, "default", "kubernetes"));
+        var hold = new RestoreHold(target, Read(file, SnapshotFile.Inspect), isBackup: restoreFiles is not null);
+        var plan = Read(
+            file, path => RestorePlan.Of(path, target.Name, target.Members, target.Token, omitted, hold.ToRecord()));
         Print(plan.Source, terminal);
         terminal.Out.WriteLine();
         terminal.Out.WriteLine($"becomes member {target.Name}, id {plan.Member}, of the new cluster {plan.ClusterId}: "
             + string.Join(", ", target.Members.Select(member => $"{member.Name}={member.Address}")));
         terminal.Out.WriteLine(
             $"resumes at revision {Format(plan.Revision)}, which forces clients of the old cluster to relist");
-        PrintHold(target, terminal);
-        terminal.Error.WriteLine("Warning: users, tokens and certificates that were revoked after this was saved are "
-            + "valid again. Repeat those revocations once the cluster runs.");
+        hold.Print(terminal);
+        credentials.Print(terminal);
         if (restoreFiles is null && plan.Source.EncryptionKeyId is { } key)
         {
             terminal.Out.WriteLine($"needs key {key} in pki/encryption.keys or --encryption-key-file to start");
@@ -127,39 +130,6 @@ internal static class SnapshotCommand
         if (target.IsStartedByCaller) return;
         terminal.Out.WriteLine($"restored to {target.Store}; start it with `controlplane server --name {target.Name} "
             + $"--data {target.Data} …` once every listed server has been restored");
-    }
-
-    private static void PrintHold(RestoreTarget target, Terminal terminal)
-    {
-        if (target.HoldsCluster)
-        {
-            terminal.Out.WriteLine(ClusterHold.Message);
-            return;
-        }
-
-        terminal.Out.WriteLine(target.HoldsSchedules ? ScheduleHold.Message
-            : "repeats the scheduled runs and steps since the snapshot, unless you pass --hold-schedules");
-        terminal.Out.WriteLine("starts all workloads and backups with their real keys; for a rehearsal, pass --hold");
-    }
-
-    // Every server must write the same bytes, so the UID and the time are constant.
-    private static (byte[] Key, byte[] Value) HoldRecord(RestoreTarget target)
-    {
-        var key = ScheduleHold.Key;
-        var document = new JsonObject
-        {
-            ["apiVersion"] = "v1",
-            ["kind"] = "ConfigMap",
-            ["metadata"] = new JsonObject
-            {
-                ["name"] = key.Name,
-                ["namespace"] = key.Namespace,
-                ["uid"] = "5c4ed01e-401d-4000-8000-000000000000",
-                ["creationTimestamp"] = Timestamps.Format(DateTimeOffset.UnixEpoch),
-            },
-        };
-        if (target.HoldsCluster) document["data"] = new JsonObject { [ClusterHold.ScopeKey] = ClusterHold.Scope };
-        return (ObjectKeys.Of(key.Resource, key.Namespace, key.Name), StoredForm.Encode(document));
     }
 
     private static T Read<T>(string path, Func<string, T> read)

@@ -49,7 +49,8 @@ internal sealed class HostSetup(SetupRequest request, Terminal terminal)
 
         // The `uninstall` of an earlier release leaves it, without the keys of its cluster.
         if (saved is null && File.Exists(SetupState.MemberRecordPath)) File.Delete(SetupState.MemberRecordPath);
-        _host = await new RestoreSteps(_host, terminal).RestoreAsync(request.Restore, stop);
+        var restore = request.Restore is null ? null : request.Restore with { ReplacesServer = request.ReplacesServer };
+        _host = await new RestoreSteps(_host, terminal).RestoreAsync(restore, stop);
 
         // Before any credential, so that a later run never takes a joining host for the first of a cluster.
         _host.Save();

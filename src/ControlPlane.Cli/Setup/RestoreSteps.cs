@@ -78,6 +78,7 @@ internal sealed class RestoreSteps(SetupState host, Terminal terminal)
         {
             HoldsSchedules = request.HoldsSchedules,
             HoldsCluster = request.HoldsCluster,
+            ReplacesServer = request.ReplacesServer,
             IsStartedByCaller = true,
         };
         return new BackupRestore(target, SetupState.ApiPort, terminal);

@@ -81,6 +81,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         if (ClockCorrection.For(plan, cronJob, last, missed, world) is { } corrected) return corrected;
         var since = last ?? cronJob.Metadata.CreationTimestamp;
         clock = DueSlots.SinceChange(clock, cronJob.Metadata, world.Now);
+        if (HeldSchedules.SkipRestored(plan, cronJob, since, clock, world) is { } skipped) return skipped;
         var slots = DueSlots.Find(since, cronJob.Spec.StartingDeadlineSeconds, clock, missed, world.Now);
         if (slots.Slot is not { } slot) return null;
         var name = NameOf(cronJob, slot);

@@ -1,10 +1,11 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
 
 namespace ControlPlane.Controllers.CronJobs;
 
-/// <summary>Applies the <see cref="ScheduleHold"/> in a reconciler.</summary>
+/// <summary>Applies the <see cref="ScheduleHold"/> and the <see cref="RestoredWork"/> in a reconciler.</summary>
 internal static class HeldSchedules
 {
     // Repeats the event before it expires.
@@ -19,6 +20,28 @@ internal static class HeldSchedules
     public static bool AreHeld(World world) =>
         world.Get<ConfigMap>(ScheduleHold.Key.Namespace, ScheduleHold.Key.Name) is not null;
 
+    /// <summary>Returns the last slot that a restored cluster's original may have run, or null.</summary>
+    /// <param name="since">The last slot that was started, or else the time of the creation.</param>
+    public static DateTimeOffset? SkipRestored<T>(
+        Plan plan, T owner, DateTimeOffset since, CronClock clock, World world) where T : class, IResource<T>
+    {
+        if (ResumedAt(world) is not { } resumedAt || resumedAt <= since) return null;
+        if (DueSlots.Find(since, null, clock, MissedRuns.Latest, resumedAt).Slot is not { } last) return null;
+        var first = clock.Next(since) ?? last;
+        plan.Event(owner, "Normal", RestoredWork.SkippedReason, $"Skipped the runs from {clock.Show(first)} to "
+            + $"{clock.Show(last)}, because the cluster was restored, and its original may have started them");
+        return last;
+    }
+
+    /// <summary>Suspends a new Job if the original of a restored cluster may have run it for the same owner.</summary>
+    public static JsonObject SuspendIfRestored(JsonObject job, ObjectMeta owner, World world)
+    {
+        if (!(owner.CreationTimestamp < ResumedAt(world))) return job;
+        job.Metadata().ObjectOrNew("labels")[RestoredWork.SuspendedLabel] = "true";
+        job.ObjectOrNew("spec")["suspend"] = true;
+        return job;
+    }
+
     /// <summary>Returns whether a slot that is due must wait, and if so records an event.</summary>
     public static bool Delay<T>(Plan plan, T owner, World world) where T : class, IResource<T>
     {
@@ -27,4 +50,9 @@ internal static class HeldSchedules
         plan.RequeueAfter(ReportInterval);
         return true;
     }
+
+    // A time in the future comes from a wrong clock, and must not suspend the schedules.
+    private static DateTimeOffset? ResumedAt(World world) =>
+        world.Get<ConfigMap>(RestoredWork.Key.Namespace, RestoredWork.Key.Name)?.Metadata.CreationTimestamp is { } time
+        && time - world.Now <= ClockCorrection.SkewMax ? time : null;
 }

@@ -153,7 +153,8 @@ internal sealed class RunSync(WorkflowRun run, World world)
 
         // The plan keeps neither the Job nor its inputs, because it can have 500 of them.
         _plan.Independently(name, () => _plan.CreateFor(
-            run, Job.Resource, () => StepJobs.Build(run, step, name, StepInputs.Of(run, step, index)),
+            run, Job.Resource, () => HeldSchedules.SuspendIfRestored(
+                StepJobs.Build(run, step, name, StepInputs.Of(run, step, index)), run.Metadata, world),
             Plan.EventOnCreate(run, "Normal", "SuccessfulCreate", $"Created job {name}")));
         return status.Reason == JobRejected ? status : status with { Message = null };
     }

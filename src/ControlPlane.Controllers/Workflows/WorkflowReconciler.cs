@@ -69,6 +69,7 @@ public sealed class WorkflowReconciler : IReconciler<Workflow>
 
         var since = last ?? StartOf(workflow);
         clock = DueSlots.SinceChange(clock, workflow.Metadata, world.Now);
+        if (HeldSchedules.SkipRestored(plan, workflow, since, clock, world) is { } skipped) return skipped;
         var slots = DueSlots.Find(since, workflow.Spec.StartingDeadlineSeconds, clock, missed, world.Now);
         if (slots.Slot is not { } slot) return null;
         var name = workflow.RunNameFor(slot);

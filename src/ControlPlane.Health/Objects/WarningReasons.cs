@@ -61,6 +61,7 @@ internal static class WarningReasons
         ["ResizeError"] = Unresolved("cannot be resized", RetryAgeMax),
         ["CIDRNotAvailable"] = Unresolved("has no addresses for pods", EventLifetime),
         ["PluginNotRegistered"] = Unresolved("has rejected a device or volume plug-in", EventLifetime),
+        ["BackupStorageFailed"] = Unresolved("cannot write to the backup storage", RetryAgeMax),
         ["OrphanedVolumes"] = Unresolved("has data that belongs to no volume", EventLifetime),
     };
 

@@ -41,7 +41,7 @@ public sealed class RestorePlan
     /// <param name="token">
     /// Distinguishes clusters that are restored from the same file with the same member names. May be empty.
     /// </param>
-    /// <param name="omittedKey">A key to delete. It changes the cluster ID, because members must agree on it.</param>
+    /// <param name="omittedKeys">Keys to delete. They change the cluster ID, because members must agree.</param>
     /// <param name="added">A key to write. It changes the cluster ID too.</param>
     /// <exception cref="ArgumentException">
     /// <paramref name="name"/> is not in <paramref name="initialCluster"/>.
@@ -51,8 +51,8 @@ public sealed class RestorePlan
     /// The file is incomplete or corrupt, or was written by a newer version.
     /// </exception>
     public static RestorePlan Of(
-        string file, string name, IReadOnlyList<PeerAddress> initialCluster, string token, byte[]? omittedKey = null,
-        (byte[] Key, byte[] Value)? added = null)
+        string file, string name, IReadOnlyList<PeerAddress> initialCluster, string token,
+        IReadOnlyList<byte[]>? omittedKeys = null, (byte[] Key, byte[] Value)? added = null)
     {
         if (initialCluster.All(member => member.Name != name))
         {
@@ -74,13 +74,13 @@ public sealed class RestorePlan
             CultureInfo.InvariantCulture,
             $"controlplane restored cluster\n{source.ClusterId}\n" +
             $"{source.Term}/{source.Index}\n{source.StateHash}\n{token}\n{names}"
-                + $"{Convert.ToHexString(omittedKey ?? [])}"
+                + $"{string.Join(' ', (omittedKeys ?? []).Select(omitted => Convert.ToHexString(omitted)))}"
                 + $"{Convert.ToHexString([.. added?.Key ?? [], .. added?.Value ?? []])}"));
         var voters = initialCluster.Select(member => new Raft.Membership.Member(
             ClusterIdentity.IdOf(clusterId, member.Name), member.Name, member.Address));
         var configuration = Configuration.Of(voters) with { VersionFloor = source.VersionFloor };
         var (_, point, state, _) = SnapshotFile.Read(file);
-        if (omittedKey is not null) state.DeleteOffline(omittedKey);
+        foreach (var omitted in omittedKeys ?? []) state.DeleteOffline(omitted);
         if (added is var (key, value)) state.PutOffline(key, value);
         var mark = new SnapshotMetadata(new LogIndex(point.Index), new Term(point.Term), configuration);
         return new RestorePlan(

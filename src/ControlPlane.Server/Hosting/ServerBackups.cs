@@ -18,6 +18,11 @@ internal sealed class ServerBackups
     private readonly ApiServerHost _api;
     private readonly OpenedStore _opened;
     private readonly BackupOwnerRecord _owners;
+
+    // In whole seconds, like the creation time of an object.
+    private readonly DateTimeOffset _startedAt =
+        DateTimeOffset.FromUnixTimeSeconds(TimeProvider.System.GetUtcNow().ToUnixTimeSeconds());
+
     private VolumeBackupMetrics? _metrics;
 
     public ServerBackups(ApiServerHost api, OpenedStore opened, ServerSettings settings, ILogger log)
@@ -46,12 +51,14 @@ internal sealed class ServerBackups
     /// <summary>Returns the factories of the leader's controllers. Call it once.</summary>
     public IEnumerable<Func<ControllerContext, IController>> ControllersOf(PkiDirectory identity, ILogger log)
     {
-        yield return context => new HoldController(context);
+        yield return context => new HoldController(context, _startedAt);
         var metrics = new VolumeBackupMetrics(_api.Metrics);
         _metrics = metrics;
         yield return context => new VolumeCopyController(context, _api, Configuration, _owners, Directories, metrics);
         yield return UnlessHeld(context => new OwnerHeartbeat(Configuration, _owners, Directories, context));
         if (_opened.Member is not { } member) yield break;
+        yield return UnlessHeld(context => new CredentialJournalWriter(
+            Configuration, _owners, Directories, () => JournaledKeys.Of(identity), context));
         var sources = new BackupSources(
             member.WriteSnapshotAsync, identity.ReadFiles, _api.Images!.FetchAllAsync, _api.Images!.TryRepairAsync);
         yield return UnlessHeld(context => new BackupScheduler(

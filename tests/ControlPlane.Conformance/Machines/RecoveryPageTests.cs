@@ -88,7 +88,8 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         await Hosts.FailsAsync(2, $"{Admin}controlplane app db backup -a shop postgres");
         var owners = await RunAsync($"sha256sum -c --quiet sums; find {Backups} -type f | grep -oE 'Z-[0-9a-f]+'");
         Assert.Single(owners.Trim().Split('\n').Distinct());
-        Assert.Single(Directory.GetFiles($"{Backups}/.controlplane-owners"), file => !file.EndsWith("partial"));
+        var heartbeats = Directory.GetFiles($"{Backups}/.controlplane-owners").Where(file => !file.EndsWith("partial"));
+        Assert.Single(heartbeats.DistinctBy(file => Path.GetFileName(file).Split('-')[0]));
 
         // The original is idle.
         Assert.Contains("still runs", await FailsAsync(steps[1]));
@@ -167,7 +168,7 @@ public sealed class RecoveryPageTests(ITestOutputHelper output) : ShopHosts(outp
         await Hosts.DestroyAsync(1);
         AdminHost = 2;
         await RunAsync($"hostname host-1; mv new.key backup.key\n{everything[0].Replace("/mnt/backups", Backups)}");
-        await RunAsync(everything[1]);
+        await RunAsync($"{everything[1]} --force");
         await AssertDataAsync();
         await UntilServingAsync("good");
     }

@@ -55,7 +55,7 @@ public sealed class StoredHistoryTests(ITestOutputHelper output) : ShopHosts(out
         AdminHost = 2;
         var page = BlocksOf("Everything is gone", 2);
         await RunAsync(page[0].Replace("/mnt/backups", location));
-        await RunAsync(page[1]);
+        await RunAsync($"{page[1]} --force");
         await AssertRowsAsync("upgraded", 535);
 
         await RunAsync("kubectl create namespace late");

@@ -27,7 +27,9 @@ public sealed class TotalLossTests(ITestOutputHelper output) : ShopHosts(output,
         await TypeAsync(4, "controlplane delete node host-3");
         await AddHostAsync(5, "--role server");
         await AddHostAsync(6, "");
-        await TypeAsync(4, page[1]);
+
+        // The original's heartbeat is still fresh.
+        await TypeAsync(4, $"{page[1]} --force");
         Assert.InRange(commandCount, 1, 10);
 
         await AssertDataAsync();

@@ -127,6 +127,7 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
         for (var host = 1; host <= 3; host++) await Hosts.DestroyAsync(host);
         AdminHost = Visitor;
         await RunAsync($"controlplane setup --restore {backups.ClusterFile} --identity backup.key");
+        await RunAsync("controlplane backup resume --force");
         Assert.Equal($"{backups.JobCount}\n", await RunAsync("controlplane get jobs -n batch | grep -c ^job-"));
 
         // The pods of the deleted nodes are replaced only after their quarantine.

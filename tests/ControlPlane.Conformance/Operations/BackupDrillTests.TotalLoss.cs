@@ -148,16 +148,17 @@ public sealed partial class BackupDrillTests
 
     private async Task RestoreAllHostsAsync()
     {
-        var lines = Recovery("Restore a backup").Replace("list backups", $"list {Bucket}").Split('\n', 2);
-        var restore = Regex.Replace(lines[1], "--initial-cluster .*", "--initial-cluster n1=127.0.0.1:7000");
-        var backup = (await RunAsync($"{lines[0]}; echo $backup")).Trim();
+        var restore = Regex.Replace(Recovery("Restore a backup").Replace("restore backups", $"restore {Bucket}"),
+            "--initial-cluster .*", "--initial-cluster n1=127.0.0.1:7000");
         _stalls["read"] = true;
-        await RunAsync($"backup={backup}; {restore}");
+        await RunAsync(restore);
         await StartServerAsync("n1", "n1", "--listen 127.0.0.1:6443 --peer-listen 127.0.0.1:7000");
         _environment["KUBECONFIG"] = "n1/kubeconfig";
         await StartNodeAsync("worker-3");
         _stalls["read"] = true;
-        await RunAsync(Recovery("Recover from the loss of all hosts"));
+
+        // The original's heartbeat is still fresh.
+        await RunAsync($"{Recovery("Recover from the loss of all hosts")} --force");
     }
 
     private Task<string> InsertAsync(int first, int last) => RunAsync($"kubectl {PostgresPod.Query} "

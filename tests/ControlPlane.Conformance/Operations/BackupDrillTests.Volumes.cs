@@ -223,7 +223,7 @@ public sealed partial class BackupDrillTests
 
     private async Task CheckIncompleteBackupAsync()
     {
-        Assert.Contains("claim default/scratch has no backup", await RunAsync("controlplane doctor || true"));
+        Assert.DoesNotContain("claim default/scratch has no backup", await RunAsync("controlplane doctor || true"));
         await RunAsync("controlplane volume backup scratch --name whole; "
             + "ln -s worker-1/volumes/$(kubectl get pvc scratch -o jsonpath={.spec.volumeName}) volume; "
             + "rm -r volume/*; head -c 1048575 /dev/zero | tee volume/busy >volume/other");

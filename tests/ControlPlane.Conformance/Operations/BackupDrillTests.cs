@@ -62,6 +62,36 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
         Assert.Contains("never overwrites", await RunAsync($"{Restore} cut --data n1 2>&1"));
     }
 
+    [SlowFact]
+    public async Task A_restore_is_held_repeats_no_Job_and_keeps_a_later_revocation_and_rotation()
+    {
+        var listen = $"--listen 127.0.0.1:{Scratch.FreePorts(1)[0]}";
+        var server = await StartServerAsync("s1", "s1", listen);
+        _environment["KUBECONFIG"] = "s1/kubeconfig";
+        await RunAsync($$"""
+            for user in ann bob; do controlplane user add $user --role view -n default; done
+            echo '{apiVersion: batch/v1, kind: Job, metadata: {name: bill}, spec: {template:
+              {spec: {restartPolicy: Never, containers: [{name: c, image: i}]} } } }' | controlplane apply -f -
+            {{Manual("Set up backups")}}
+            controlplane keys rotate encryption; controlplane user revoke bob
+            """);
+        var restore = "controlplane backup restore backups --identity backup.key --data n1 --name n1 "
+            + $"--initial-cluster n1=127.0.0.1:{Scratch.FreePorts(1)[0]}";
+        await Eventually.BecomesAsync(() => RunAsync($"{restore} --dry-run"),
+            printed => printed.Contains("leaves out user bob") && printed.Contains("a rotation after the backup"));
+        server.KillHard();
+        await server.WaitForExitAsync();
+
+        await RunAsync($"{restore}; cmp s1/pki/encryption.keys n1/pki/encryption.keys");
+        await StartServerAsync("n1", "n1", listen);
+        await RunAsync("controlplane get pods --kubeconfig ann.kubeconfig");
+        await RunAsync("! controlplane get pods --kubeconfig bob.kubeconfig");
+        await FailsAsync("controlplane backup resume --powered-off", "has only just stopped");
+        Assert.Contains("default/bill", await RunAsync("controlplane backup resume --force"));
+        await RunAsync("controlplane backup now");
+        await FailsAsync(restore.Replace("n1", "n2"), "several clusters");
+    }
+
     // Uses fixed ports: .ci/long.d/backups runs it in its own network namespace.
     [SlowFact]
     [Trait("Suite", "Long")]
@@ -99,6 +129,7 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
             + $"--identity backup.key --name new$n --initial-cluster {MembersOf("new", 2)}; done");
         await StartServersAsync("new", 2, _ => "");
         Start($"{Agent} https://198.18.2.1:6443");
+        await RunAsync("controlplane backup resume --powered-off");
         await RunPodAsync("b");
         Assert.Equal(before, await ContainerOfAsync("a"));
         Assert.DoesNotContain("198.18.1.", await RunAsync("controlplane get endpoints kubernetes -o yaml"));

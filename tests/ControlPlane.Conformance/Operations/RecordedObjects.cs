@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
@@ -21,6 +22,9 @@ internal sealed class RecordedObjects
             .Select(line => new Regex($@"^(?:{line})(?:$|[ .\[])")),
     ];
 
+    private static readonly Regex ChangesOfSuspension =
+        new(@"^Job \S+ \.(metadata\.(generation|managedFields)|spec\.suspend|status)");
+
     private readonly List<JsonObject> _documents = [];
 
     /// <param name="keyFile">Decrypts the Secrets. It need not exist if they are in plaintext.</param>
@@ -40,6 +44,9 @@ internal sealed class RecordedObjects
     }
 
     public IReadOnlyList<JsonObject> Documents => _documents;
+
+    /// <summary>Whether the server runs on a restore, which suspends unfinished Jobs and deletes their pods.</summary>
+    public bool IsRestored { get; set; }
 
     /// <summary>Requires that the server has each recorded value, apart from the expected changes.</summary>
     /// <returns>The objects as they are now.</returns>
@@ -63,7 +70,10 @@ internal sealed class RecordedObjects
                 var key = new ResourceKey(resource, metadata.TextOrNull("namespace"), metadata.Text("name"));
                 var item = await client.FindAsync(key, stop);
                 if (item is not null) served.Add(item);
+                if (IsRestored && kind.Kind == "Pod" && MayStartAgain(recorded)) continue;
+                var isSuspended = item?.ToDocument().At("metadata", "labels", RestoredWork.SuspendedLabel) is not null;
                 unexpected.AddRange(Compare($"{kind.Kind} {key.Namespace}/{key.Name} ", recorded, item?.ToDocument())
+                    .Where(change => !(isSuspended && ChangesOfSuspension.IsMatch(change.Path)))
                     .Where(change => !ExpectedChanges.Any(expected => expected.IsMatch(change.Path)))
                     .Select(change => $"{change.Path}: {Show(change.Recorded)} is now {Show(change.Served)}"));
             }
@@ -74,6 +84,9 @@ internal sealed class RecordedObjects
             + string.Join('\n', unexpected));
         return served;
     }
+
+    private static bool MayStartAgain(JsonObject pod) => pod.Text("status", "phase") is not ("Succeeded" or "Failed")
+        && (pod.Text("spec", "nodeName") == "" || pod.Text("spec", "restartPolicy") != "Always");
 
     // An object may gain fields. A list may gain elements only if they have names, as conditions do.
     private static IEnumerable<Change> Compare(string path, JsonNode? recorded, JsonNode? served)

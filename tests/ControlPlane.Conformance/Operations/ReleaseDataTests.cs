@@ -100,6 +100,7 @@ public sealed class ReleaseDataTests
         using var scratch = await ExtractAsync(release);
         var recorded = await ReadSnapshotAsync(scratch);
         await RestoreAsync(scratch, "snapshot", "restore", "backup.snap");
+        recorded.IsRestored = true;
         await using var server = await StartServerAsync(scratch, "restored");
         using var connection = new ApiConnection(KubeConfig.Load(scratch["restored/kubeconfig"]).Resolve());
         await RequireUpgradedAsync(recorded, connection);
@@ -119,6 +120,7 @@ public sealed class ReleaseDataTests
         // The backup must have the key and the images itself.
         File.Delete(scratch["encryption.keys"]);
         await RestoreAsync(scratch, "backup", "restore", backup, "--identity", "backup.key");
+        recorded.IsRestored = true;
         await using var server = await StartServerAsync(scratch, "restored");
         using var connection = new ApiConnection(KubeConfig.Load(scratch["restored/kubeconfig"]).Resolve());
         await RequireUpgradedAsync(recorded, connection);

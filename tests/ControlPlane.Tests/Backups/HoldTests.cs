@@ -1,6 +1,7 @@
 using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Nodes;
@@ -68,6 +69,24 @@ public sealed class HoldTests
         Assert.True(await StepAsync());
         Assert.Equal("a-postgres-0 a-postgres-b-0 a-postgres-c-0 worker", Ungated);
         Assert.Empty(_api.All<NetworkPolicyView>());
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_unfinished_Job_waits_for_a_person_and_only_a_restore_in_place_resumes_by_itself(bool isInPlace)
+    {
+        Create(Node.Resource, "metadata: {name: a}");
+        var job = Create(Job.Resource,
+            "metadata: {name: j}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}");
+        CreatePod("web", spec: ", nodeName: a");
+        Restore();
+        if (isInPlace) _api.Patch(ClusterHold.Key, TestPipeline.Parse("data: {in-place: 'true'}"));
+        await StepAsync();
+        Assert.True(_api.Find<Job>(job.Namespace, "j")!.Spec.Suspend);
+        Assert.Equal("web", Ungated);
+        Assert.Equal(isInPlace, await StepAsync());
+        Assert.Equal(isInPlace, (await _api.GetSettingsAsync(Stop)).FloatingAddress is not null);
     }
 
     [Fact]
@@ -154,6 +173,35 @@ public sealed class HoldTests
         await OwnerHeartbeat.WriteAsync(location, new("original", []), time.AddMinutes(1), Stop);
         await OwnerHeartbeat.WriteAsync(location, new("other", []), time.AddMinutes(2), Stop);
         Assert.Equal(time.AddMinutes(1), await OwnerHeartbeat.ReadOfAncestorsAsync(location, copy, Stop));
+        Assert.Equal(2, Directory.GetFiles(scratch[OwnerHeartbeat.DirectoryName]).Length);
+
+        // As release 0.7 wrote it.
+        File.WriteAllText(scratch[$"{OwnerHeartbeat.DirectoryName}/original"], "1970-01-01T00:03:00Z\n");
+        Assert.Equal(time.AddMinutes(3), await OwnerHeartbeat.ReadOfAncestorsAsync(location, copy, Stop));
+    }
+
+    [Fact]
+    public async Task The_journal_revokes_what_was_deleted_and_nothing_that_is_newer_than_itself()
+    {
+        using var scratch = new Scratch();
+        var location = new BackupLocation(scratch.DirectoryPath);
+        var key = AgeKeys.NewPrivate();
+        List<ResourceObject> users = [CreateUser("revoked"), CreateUser("active")];
+        await StoreAsync();
+        _api.Delete(users[0].Key);
+        await StoreAsync();
+        users.Add(CreateUser("later"));
+
+        var journal = await CredentialJournal.LoadAsync(location, "owner", [key], Stop);
+        Assert.Equal([true, false, false], users.Select(journal!.Revokes));
+        Assert.Single(Directory.GetFiles(scratch[CredentialJournal.DirectoryName]));
+        Assert.Null(await CredentialJournal.LoadAsync(location, "other", [key], Stop));
+
+        ResourceObject CreateUser(string name) =>
+            Create(ConfigMap.Resource, $"metadata: {{name: {name}, labels: {{{UserRecords.Label}: a}}}}");
+
+        async Task StoreAsync() => await (await CredentialJournal.ReadAsync(_api, [], Stop))
+            .StoreAsync(location, "owner", [AgeKeys.PublicOf(key)], Stop);
     }
 
     [Fact]

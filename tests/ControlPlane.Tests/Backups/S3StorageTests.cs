@@ -12,6 +12,7 @@ public sealed class S3StorageTests : IAsyncLifetime
     private static readonly byte[] Content = [.. Enumerable.Range(0, 100_000).Select(index => (byte)(index % 251))];
 
     private readonly List<string> _names = [];
+    private readonly List<int> _partSizes = [];
     private FaultyS3Proxy _proxy = null!;
     private byte[]? _part;
     private byte[]? _stored;
@@ -40,7 +41,24 @@ public sealed class S3StorageTests : IAsyncLifetime
 
     [Fact]
     public void The_parts_that_S3_allows_hold_its_largest_object() =>
-        Assert.True(Enumerable.Range(0, 10_000).Sum(index => (long)S3Storage.PartBytesOf(index)) > 5e12);
+        Assert.True(10_000L * S3Storage.PartBytesFor(5_000_000_000_000) > 5e12);
+
+    [Fact]
+    public async Task All_parts_but_the_last_have_the_size_that_the_estimate_needs()
+    {
+        using var storage = Open(expectedBytes: 5000L * (17 << 20));
+        await storage.WriteAsync("a", new MemoryStream(new byte[35 << 20]), Stop);
+        Assert.Equal([17 << 20, 17 << 20, 1 << 20], _partSizes);
+    }
+
+    [Fact]
+    public async Task A_small_file_is_one_request()
+    {
+        using var storage = Open();
+        await storage.WriteAsync("a", new MemoryStream([1]), Stop);
+        Assert.Single(_proxy.Requests);
+        Assert.Equal([1], _partSizes);
+    }
 
     [Fact]
     public async Task A_listing_continues_at_its_marker()
@@ -92,12 +110,15 @@ public sealed class S3StorageTests : IAsyncLifetime
         return copy.ToArray();
     }
 
-    private S3Storage Open(int timeoutSeconds = 30, double retrySeconds = 60)
+    private S3Storage Open(int timeoutSeconds = 30, double retrySeconds = 60, long expectedBytes = 0)
     {
         var location = new S3Location("bucket", "", _proxy.Url, "local", "key", "secret", null);
         var backoff = new Backoff(TimeSpan.FromMilliseconds(1), TimeSpan.FromMilliseconds(1), 0);
         var timeout = TimeSpan.FromSeconds(timeoutSeconds);
-        return new(location, new S3Timeouts(timeout, TimeSpan.FromSeconds(retrySeconds), backoff));
+        return new(location, new S3Timeouts(timeout, TimeSpan.FromSeconds(retrySeconds), backoff))
+        {
+            ExpectedBytes = () => expectedBytes,
+        };
     }
 
     // A service with one object of one part, whose listing has one name per page.
@@ -110,6 +131,7 @@ public sealed class S3StorageTests : IAsyncLifetime
                 return Xml("InitiateMultipartUploadResult", "<UploadId>1</UploadId>");
             case "PUT":
                 _part = await request.Content!.ReadAsByteArrayAsync(Stop);
+                _partSizes.Add(_part.Length);
                 Assert.Equal(MD5.HashData(_part), request.Content.Headers.ContentMD5);
                 return new() { Headers = { ETag = new($"\"{Convert.ToHexStringLower(MD5.HashData(_part))}\"") } };
             case "POST" when _part is not null:

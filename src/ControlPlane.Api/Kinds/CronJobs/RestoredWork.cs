@@ -6,8 +6,10 @@ namespace ControlPlane.Api.Kinds.CronJobs;
 /// <summary>Marks the work that the original of a restored cluster may have done already (ADR 263).</summary>
 internal static class RestoredWork
 {
-    /// <summary>On a Job that a restore has suspended.</summary>
-    public const string SuspendedAnnotation = "controlplane.dev/suspended-by-restore";
+    /// <summary>The label of a Job that a restore has suspended.</summary>
+    public const string SuspendedLabel = "controlplane.dev/suspended-by-restore";
+
+    public const string ResumeJobCommand = "kubectl patch job NAME -p '{\"spec\":{\"suspend\":false}}'";
 
     /// <summary>The reason of the event on a schedule whose slots were skipped.</summary>
     public const string SkippedReason = "SkippedAfterRestore";

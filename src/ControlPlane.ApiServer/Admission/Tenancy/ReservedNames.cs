@@ -96,6 +96,7 @@ internal static class ReservedNames
         new(ConfigMap.Resource, "controlplane-backup", "the status of backups"),
         new(ConfigMap.Resource, "controlplane-backup-owner", "the ID of the backups that this cluster may delete"),
         new(ConfigMap.Resource, "controlplane-backup-storage", "the state of the backup directory's mount"),
+        new(ConfigMap.Resource, "controlplane-resumed", "the time up to which schedules are skipped after a restore"),
         new(ConfigMap.Resource, "controlplane-backup-grants", "the namespaces that may read a deleted one's backups"),
         new(Secret.Resource, "controlplane-backup", "the destination and keys of backups"),
         new(Secret.Resource, "controlplane-notifications", "the webhook to which problems are posted"),

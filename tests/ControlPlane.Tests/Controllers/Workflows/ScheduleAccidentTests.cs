@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Clients;
+using ControlPlane.Backups.Holds;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Controllers.CronJobs;
 using ControlPlane.Controllers.Jobs;
@@ -286,6 +287,27 @@ public sealed class ScheduleAccidentTests
         _api.Delete(ScheduleHold.Key);
         await ConvergeAsync();
         Assert.Equal(3, JobNames.Count());
+    }
+
+    [Fact]
+    public async Task After_a_restore_the_passed_slots_are_skipped_and_the_steps_of_earlier_runs_wait()
+    {
+        _api.Create(Namespace.Resource, Parse("metadata: {name: kube-system}"));
+        _api.Create(ConfigMap.Resource, Parse($"metadata: {{name: {ScheduleHold.Key.Name}, namespace: kube-system}}"));
+        Create(CronJob.Resource, $"{Daily}, {CronSpec}");
+        Create(Workflow.Resource, $"{Daily}, {OneStep}");
+        Create(WorkflowRun.Resource, OneStep);
+        await AfterAsync(TimeSpan.FromDays(2));
+
+        var resumption = new Resumption(_api, TestContext.Current.CancellationToken);
+        Assert.Equal(2, (await resumption.FindPassedSlotsAsync(_time.GetUtcNow())).Count);
+        await resumption.RunAsync(keepsSchedules: false);
+        await ConvergeAsync();
+        Assert.True(Assert.Single(_api.All<Job>()).Spec.Suspend);
+        Assert.Single(await resumption.FindSuspendedJobsAsync());
+
+        await AfterAsync(TimeSpan.FromDays(1));
+        Assert.Equal(2, _api.All<Job>().Count(job => job.Spec.Suspend != true));
     }
 
     [Theory]

@@ -27,7 +27,7 @@ public sealed class WarningReasonsTests
         ["AutoscalerSync.cs"] = ("Controllers/HorizontalPodAutoscalers", "\"(?<reason>FailedGet\\w+)\""),
         ["JobSync.cs"] = ("Controllers/Jobs", $"new\\(\\s*false, {Literal}"),
         ["NetworkWarnings.cs"] = ("Agent/Networking", $"(BudgetExceeded = |spec.ports\", ){Literal}"),
-        ["HeldSchedules.cs"] = ("Api/Kinds/CronJobs", $"Reason = {Literal}"),
+        ["HeldSchedules.cs"] = ("Api/Kinds/CronJobs", $"\\bReason = {Literal}"),
         ["VolumeWorker.cs"] = ("Agent/Volumes/External", "\"(?<reason>Failed\\w+)\""),
 
         // Their callers are among the calls above, or the reason is also in the pod's status.
