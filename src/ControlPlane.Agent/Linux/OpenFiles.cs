@@ -8,7 +8,7 @@ namespace ControlPlane.Agent.Linux;
 internal static partial class OpenFiles
 {
     // F_OFD_SETLK, F_RDLCK and F_UNLCK.
-    private const int SetOpenFileLock = 37;
+    private const int GetOpenFileLock = 36, SetOpenFileLock = 37;
     private const short ReadLock = 0, NoLock = 2;
 
     /// <param name="link">Opened with <c>O_PATH | O_NOFOLLOW</c>.</param>
@@ -64,6 +64,13 @@ internal static partial class OpenFiles
     {
         var range = new LockedRange { Type = ReadLock, Start = offset, Length = length };
         return SetLock(file, SetOpenFileLock, ref range) == 0;
+    }
+
+    /// <summary>Returns whether a process has a write lock on a range of bytes. Takes no lock itself.</summary>
+    public static bool IsWriteLocked(SafeHandle file, long offset, long length)
+    {
+        var range = new LockedRange { Type = ReadLock, Start = offset, Length = length };
+        return SetLock(file, GetOpenFileLock, ref range) != 0 || range.Type != NoLock;
     }
 
     /// <summary>Releases all locks of <see cref="TryLockShared"/>.</summary>

@@ -117,8 +117,13 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
         // Modification times advance in ticks, so only an old one proves that no write has followed it.
         var idleSince = _time.GetUtcNow().ToUnixTimeSeconds() - 1;
         var before = ReadStatuses();
+        var wasLocked = OpenFiles.IsWriteLocked(database.Original, SharedOffset, SharedLength);
         database.TryUpdate(Continue);
         CopyJournals(Continue);
+
+        // With journal_mode MEMORY or OFF, only the writer's lock shows that the file has uncommitted pages.
+        var hasJournal = _files[name + "-journal"] is not null || _files[name + "-wal"] is not null;
+        if (wasLocked && !hasJournal) return false;
         return before.TrueForAll(status => !(status?.Modified.Seconds >= idleSince))
             && before.SequenceEqual(ReadStatuses());
     }

@@ -138,6 +138,26 @@ public sealed class SqliteSnapshotTests : IDisposable
         Assert.Empty(Directory.GetFiles(_scratch.DirectoryPath, ".staged-*"));
     }
 
+    [Theory(Explicit = true)]
+    [InlineData("memory")]
+    [InlineData("off")]
+    public async Task An_idle_transaction_without_a_journal_on_disk_makes_the_backup_incomplete(string mode)
+    {
+        await using var writer = BinaryProcess.Start("/usr/bin/python3", _scratch.DirectoryPath, null, ["-c", $"""
+            import os, sqlite3, time
+            db = sqlite3.connect('volume/app.db', isolation_level=None)
+            db.executescript('pragma journal_mode={mode}; pragma cache_size=10; create table t(a); begin')
+            db.executemany('insert into t values(zeroblob(3900))', [()] * 100)
+            os.utime('volume/app.db', (0, 0))
+            print('waiting', flush=True)
+            time.sleep(999)
+            """]);
+        await writer.WaitForLineAsync("waiting");
+        var missed = new MissedFiles();
+        VolumeArchiver.Write(_scratch["volume"], Stream.Null, _ => { }, null, missed, _scratch.DirectoryPath);
+        Assert.Equal("./app.db changed", missed.Summary);
+    }
+
     [Fact]
     public void A_journal_that_is_a_symlink_is_not_followed()
     {
