@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Pods;
@@ -78,9 +79,30 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
     }
 
     /// <summary>Replaces the file only with a complete dump.</summary>
+    /// <param name="path">Each further database of PostgreSQL goes to <c>PATH.NAME</c>.</param>
     public async Task ExportAsync(string path, CancellationToken stop)
     {
         await WaitAsync(null, stop);
+        await ExportAsync(path, oid: "", stop);
+        if (Engine != DatabaseEngine.Postgres) return;
+        using var others = new MemoryStream();
+        await RunAsync("others", [], Stream.Null, others, "the export may lack other databases", stop);
+        var lines = Encoding.ASCII.GetString(others.ToArray());
+        foreach (var line in lines.Split('\n', StringSplitOptions.RemoveEmptyEntries))
+        {
+            // The pod must not choose where the client writes.
+            if (line.Split(' ') is not [var oid, var name]
+                || !name.All(one => char.IsAsciiLetterOrDigit(one) || one == '_'))
+            {
+                throw new UserException($"pod/{PodKey.Name} lists the invalid database {Excerpt.Of(line, 80)}");
+            }
+
+            await ExportAsync($"{path}.{name}", oid, stop);
+        }
+    }
+
+    private async Task ExportAsync(string path, string oid, CancellationToken stop)
+    {
         var id = NewId();
         var temporary = $"{Path.GetFullPath(path)}.{id}.partial";
         var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
@@ -90,7 +112,7 @@ internal sealed record DatabaseSession(AppSession App, DatabaseEngine Engine, st
         {
             await using (file)
             {
-                await RunAsync("export", [id], Stream.Null, file, $"{path} was not written", stop);
+                await RunAsync("export", [id, oid], Stream.Null, file, $"{path} was not written", stop);
             }
 
             AtomicFile.Publish(temporary, path, Durability.PowerLoss);

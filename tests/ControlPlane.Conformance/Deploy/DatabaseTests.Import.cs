@@ -67,7 +67,7 @@ public sealed partial class DatabaseTests
         Assert.Equal(Faithful, await SqlAsync(Access));
         Assert.Equal("1|Europe/Paris|77s", await SqlAsync("select count(*), current_setting($$timezone$$), "
             + "current_setting($$statement_timeout$$) from users where email = $$ann@example.test$$"));
-        await RunAsync("controlplane app db export postgres ../own.dump");
+        await RunAsync("controlplane app db export postgres ../own.dump; test -s ../own.dump.app_cache");
         await ReturnAsync(printed);
         Assert.Equal("kept", await SqlAsync("table mine"));
 
@@ -75,6 +75,8 @@ public sealed partial class DatabaseTests
         Assert.Equal(Faithful, await SqlAsync(Access));
         await RunAsync("controlplane app db import postgres ../own.dump");
         Assert.Equal(Faithful, await SqlAsync($"drop table later; {Access}"));
+        var earlier = await SqlAsync("select max(datname::text) from pg_database where datname ~ $$previous_app_$$");
+        Assert.Equal("kept", await RunAsync($"controlplane app db shell postgres -- -d {earlier} -Atc 'table mine'"));
         Assert.Matches(@"postgres +ready +[\d.]+ ?Mi?B? +10Gi +0 +<none> .* \d+\.\d+\b",
             await RunAsync("controlplane app status"));
         Assert.Contains("ready to accept connections", await RunAsync("controlplane app logs postgres"));

@@ -162,6 +162,7 @@ public sealed partial class DatabaseTests
             create view own_notes as table notes; create materialized view report as table own_notes
             """);
         Assert.Contains("view public.report of the database app reads", await RunAsync($"{Upgrade} patroni:17", 1));
+        Assert.Contains("view public.report", await RunAsync("controlplane app db export postgres ../views.dump", 1));
         await SqlAsync("refresh materialized view report with no data; insert into t values (2)");
         var printed = await RunAsync($"{Upgrade} patroni:17");
         Assert.Equal("nightly\n1", await SqlAsync("table tasks.task; table lost"));

@@ -23,6 +23,6 @@ begin
   if found then
     raise 'the materialized view % of the database % reads %, whose policy % can depend on the session',
       one.view, current_database(), one.source, one.polname
-      using hint = format('Run REFRESH MATERIALIZED VIEW %s WITH NO DATA, and refresh it after the upgrade.', one.view);
+      using hint = format('Run REFRESH MATERIALIZED VIEW %s WITH NO DATA, and refresh it afterward.', one.view);
   end if;
 end $do$;

@@ -1,9 +1,10 @@
 #!/bin/sh -e
 # In one transaction, renames app to previous_app, and the database with the ID $1 to app. If $2 is "undo", the former
-# previous_app becomes app.
+# previous_app becomes app. Otherwise it becomes previous_app_TIME, with the time in seconds since 1970.
 next=app_import_$1
-[ "$2" != undo ] || next=app_replaced_$1
-retire=`sql -c "select 'alter database previous_app rename to app_replaced_$1;' from pg_database
+earlier=previous_app_`sql -c 'select extract(epoch from now())::bigint'`
+if [ "$2" = undo ]; then next=app_replaced_$1 earlier=app_replaced_$1; fi
+retire=`sql -c "select 'alter database previous_app rename to $earlier;' from pg_database
   where datname = 'previous_app'"`
 if [ "$2" = undo ] && [ -z "$retire" ]; then echo 'no data from before an import is kept' >&2; exit 1; fi
 oids=`sql -c "select string_agg(oid::text, ',') from pg_database where datname in ('app', 'previous_app')"`
@@ -14,4 +15,6 @@ while kill -0 $! 2>/dev/null; do
   sql -o /dev/null -c "select pg_terminate_backend(pid) from pg_stat_activity where datid in ($oids)"
 done
 wait $!
-sql -c "drop database if exists app_replaced_$1"
+if [ "$2" != undo ] && [ -n "$retire" ]; then
+  echo "The database $earlier has the data from before an earlier import" >&2
+fi

@@ -1,7 +1,11 @@
 #!/bin/sh -e
-# Writes a dump in the custom format to standard output.
-sql >&2 -c "select format('warning: the dump has only the database app, not %I', datname) from pg_database
-  where not datistemplate and datname !~ '^(postgres|app|previous_app|app_(import|replaced)_.*)\Z'"
-renumber_extensions app ||
-  echo 'warning: the dump may lack extensions and their rows; correct the error above, and export again' >&2
+# Writes a dump in the custom format to standard output, of app or else of the database with the OID $2.
+# The app chooses the names, so they are no arguments, which could be connection strings.
+if [ -n "$2" ]; then PGDATABASE=`sql -c "select datname from pg_database where oid = $2"`; fi
+[ -n "$PGDATABASE" ] || { echo 'a database was dropped during the export' >&2; exit 1; }
+export PGDATABASE
+sql -d postgresql:// <<'END'
+# include: check-views.sql
+END
+renumber_extensions postgresql://
 exec pg_dump -U "${ADMIN_USER:-app}" -Fc

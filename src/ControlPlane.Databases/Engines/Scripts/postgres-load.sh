@@ -12,6 +12,9 @@ touch last-import
 if [ "`sql -d "$PGDATABASE" -c 'select count(*) from pg_stat_user_tables'`" = 0 ]; then
   echo 'the dump has no table' >&2; exit 1
 fi
+sql -d "$PGDATABASE" <<'END'
+# include: check-views.sql
+END
 # Without a table's name, it would log a warning for each shared catalog.
 printf '%s\n' "select 'analyze ' || relid::regclass from pg_catalog.pg_stat_user_tables \gexec" |
   as_app psql -Xq -v ON_ERROR_STOP=1

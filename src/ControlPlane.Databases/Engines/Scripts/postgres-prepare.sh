@@ -5,11 +5,16 @@ touch last-import
 for old in `sql -c "select datname from pg_database where datname ~ '^app_(import|replaced)_[0-9a-f]+\Z'"`; do
   sql -c "drop database $old"
 done
+for old in `sql -c "select datname from pg_database where substring(datname from '^previous_app_([0-9]{10})\Z')::bigint
+  < extract(epoch from now()) - 60 * $RETENTION_MINUTES"`; do
+  sql -c "drop database $old with (force)"
+done
 size=`sql -c "select pg_database_size('app') / 1024"`
 has_previous=`sql -c "select 1 from pg_database where datname = 'previous_app'"`
 if [ -n "$has_previous" ] && [ "`free_kib`" -lt $((size * 2)) ]; then
-  echo 'warning: the volume has no room for a third copy, so the data from before the last import is deleted now' >&2
-  sql -c 'drop database previous_app with (force)'
+  echo 'the volume has no room for another copy beside the data from before the last import; raise' \
+    'databases.postgres.size, or run: controlplane app db undo postgres import --discard' >&2
+  exit 1
 fi
 if [ "`free_kib`" -lt $((size * 3)) ]; then
   echo 'warning: backups may not fit while the replaced data is kept; raise databases.postgres.size, or afterward' \
