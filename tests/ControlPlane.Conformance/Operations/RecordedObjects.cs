@@ -25,6 +25,11 @@ internal sealed class RecordedObjects
     private static readonly Regex ChangesOfSuspension =
         new(@"^Job \S+ \.(metadata\.(generation|managedFields)|spec\.suspend|status)");
 
+    // A restore deletes the pods that have no node, and the hold gates their replacements.
+    private static readonly Regex PodCounts = new(
+        @"^(ResourceQuota|\w*Set|Deployment|ReplicationController|PodDisruptionBudget) "
+        + @"\S+ \.(status|metadata\.managedFields)");
+
     private readonly List<JsonObject> _documents = [];
 
     /// <param name="keyFile">Decrypts the Secrets. It need not exist if they are in plaintext.</param>
@@ -74,6 +79,7 @@ internal sealed class RecordedObjects
                 var isSuspended = item?.ToDocument().At("metadata", "labels", RestoredWork.SuspendedLabel) is not null;
                 unexpected.AddRange(Compare($"{kind.Kind} {key.Namespace}/{key.Name} ", recorded, item?.ToDocument())
                     .Where(change => !(isSuspended && ChangesOfSuspension.IsMatch(change.Path)))
+                    .Where(change => !(IsRestored && PodCounts.IsMatch(change.Path)))
                     .Where(change => !ExpectedChanges.Any(expected => expected.IsMatch(change.Path)))
                     .Select(change => $"{change.Path}: {Show(change.Recorded)} is now {Show(change.Served)}"));
             }
