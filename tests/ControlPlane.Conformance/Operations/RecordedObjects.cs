@@ -80,6 +80,7 @@ internal sealed class RecordedObjects
                 unexpected.AddRange(Compare($"{kind.Kind} {key.Namespace}/{key.Name} ", recorded, item?.ToDocument())
                     .Where(change => !(isSuspended && ChangesOfSuspension.IsMatch(change.Path)))
                     .Where(change => !(IsRestored && PodCounts.IsMatch(change.Path)))
+                    .Where(change => !(isSuspended && IsDroppedEmptyValue(change)))
                     .Where(change => !ExpectedChanges.Any(expected => expected.IsMatch(change.Path)))
                     .Select(change => $"{change.Path}: {Show(change.Recorded)} is now {Show(change.Served)}"));
             }
@@ -90,6 +91,10 @@ internal sealed class RecordedObjects
             + string.Join('\n', unexpected));
         return served;
     }
+
+    // The first releases stored them, and any write removes them.
+    private static bool IsDroppedEmptyValue(Change change) =>
+        change.Served is null && change.Recorded?.ToJsonString() is "{}" or "[]" or "\"\"" or "false";
 
     private static bool MayStartAgain(JsonObject pod) => pod.Text("status", "phase") is not ("Succeeded" or "Failed")
         && (pod.Text("spec", "nodeName") == "" || pod.Text("spec", "restartPolicy") != "Always");
