@@ -67,7 +67,7 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
         Assert.Equal(["agent", "setup.json"], entries.Except(harmless.Select(name => $"agent/{name}")));
     }
 
-    // An agent of release 0.4 sends from whichever address the route has.
+    // A node behind another link sends from whichever address the route has.
     private async Task AcceptOtherSourceAsync()
     {
         Assert.Contains("local 10.0.0.2 ", await Hosts.OkAsync(2, "ip -d link show controlplane0"));

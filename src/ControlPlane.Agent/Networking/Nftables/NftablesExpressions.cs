@@ -109,10 +109,6 @@ internal static class NftablesExpressions
         rule.Compare(value);
     }
 
-    /// <summary>Matches an address at an offset from the start of the transport header.</summary>
-    public static void RequirePayloadIn(this NetlinkMessage rule, int offset, IPNetwork network) =>
-        rule.RequireAddress(offset, network, isIn: true, TransportHeader);
-
     /// <summary>Adds the source address to a dynamic set. If that is full, the rest of the rule is skipped.</summary>
     public static void RecordSource(this NetlinkMessage rule, string set)
     {

@@ -47,7 +47,6 @@ internal sealed record TunnelGuard(
 
         AddSenderCheck(batch);
         AddChallengeException(batch, own);
-        AddRollbackException(batch, clusterPods);
         batch.AddRule(Chain, rule => rule.Drop());
 
         const string input = "tunnel-input", arriving = "tunnel-arriving";
@@ -150,41 +149,6 @@ internal sealed record TunnelGuard(
             rule.RequirePayload(IcmpTypeAt, [echoRequest]);
             rule.Jump(challenges);
         });
-    }
-
-    // An agent of release 0.4 without pods leaves this table in place, but adds routes to new nodes. So a packet from
-    // a pod CIDR that this table does not know is decapsulated, and then dropped unless such a route exists.
-    private void AddRollbackException(NftablesBatch batch, IReadOnlyList<IPNetwork> clusterPods)
-    {
-        foreach (var known in Ranges)
-        {
-            batch.AddRule(Chain, rule =>
-            {
-                rule.RequirePayloadIn(InnerSourceAt, known);
-                rule.Drop();
-            });
-        }
-
-        const string inner = "tunnel-inner";
-        const int rawPriority = -300;
-        batch.AddChain(inner, "filter", NetfilterHook.Prerouting, rawPriority);
-        foreach (var pods in clusterPods)
-        {
-            batch.AddRule(Chain, rule =>
-            {
-                RequireOwnAddress(rule);
-                rule.RequirePayload(EtherTypeAt, [8, 0]);
-                rule.RequirePayloadIn(InnerSourceAt, pods);
-                rule.Accept();
-            });
-            batch.AddRule(inner, rule =>
-            {
-                rule.RequireInputPrefix(NodeTunnel.Link);
-                rule.RequireSource(pods);
-                rule.RequireNoReversePath();
-                rule.Drop();
-            });
-        }
     }
 
     private void RequireOwnAddress(NetlinkMessage rule)
