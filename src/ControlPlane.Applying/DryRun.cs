@@ -89,7 +89,12 @@ internal sealed class DryRun(IResourceClient client, ServedResources resources, 
         if (key.Name.Length == 0) return await applier.ApplyAsync(manifest, cancellationToken);
         if (await client.FindAsync(key, cancellationToken) is { } before)
         {
-            return await applier.ApplyAsync(manifest, cancellationToken) with { Before = before };
+            var updated = await applier.ApplyAsync(manifest, cancellationToken) with { Before = before };
+
+            // The real apply takes over the fields of client-side apply, and only then removes those that it omits.
+            var takesOver = Mode.IsServerSide
+                && LastApplied.UpgradePatch(updated.Object.ToDocument(), Mode.FieldManager ?? "kubectl") is not null;
+            return takesOver ? null : updated;
         }
 
         var isDependent = _unstored.Count > 0 && Dependents.Contains(resource.Kind.Kind);

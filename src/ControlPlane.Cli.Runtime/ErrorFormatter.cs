@@ -23,7 +23,8 @@ internal static class ErrorFormatter
             _ => "",
         };
         var reason = status.Reason.Length == 0 ? "" : $" ({status.Reason})";
-        PrintableText error = $"Error from server{reason}: {PrintableText.Quote(status.Message)}{remedy}";
+        var message = PatchError.Shorten(status.Message);
+        PrintableText error = $"Error from server{reason}: {PrintableText.Quote(message)}{remedy}";
         if (status is not { Reason: "Conflict", Details.Causes: [{ Reason: "FieldManagerConflict" }, ..] })
         {
             return error;

@@ -62,7 +62,9 @@ public static class ThreeWayMerge
         {
             if (value is null)
             {
-                if (current[key] is not null) merged.Remove(key);
+                // A bare `data:` is a placeholder for a map that others fill. What was applied before goes below.
+                var isSharedMap = key is "data" or "binaryData" or "labels" or "annotations";
+                if (current[key] is { } stored && !(isSharedMap && stored is JsonObject)) merged.Remove(key);
                 continue;
             }
 

@@ -72,6 +72,11 @@ internal sealed class ApplyEndpoint(DashboardSources sources, IDashboardLogin lo
     {
         var preview = await PreviewAsync(user, content, @namespace, cancellationToken);
         var fingerprint = FingerprintOf(preview);
+        if (confirmed is "" && preview.Objects.All(result => result.Outcome != "rejected"))
+        {
+            throw ApiErrors.BadRequest("Nothing was applied without a preview. Copy your YAML, and reload this page.");
+        }
+
         var isPreview = confirmed != fingerprint;
         var report =
             isPreview ? preview : await user.Manifests.ApplyAsync(content, @namespace, false, cancellationToken);

@@ -133,7 +133,7 @@ internal sealed record MesosTask(Pod Pod, int Index, string Id)
             { Terminated: { } failed } => Update(TaskState.TaskFailed,
                 failed.Reason == "OOMKilled" ? Reason.ContainerLimitationMemory : null,
                 Pod.Status.Message ?? $"Command exited with status {failed.ExitCode} {failed.Message}".TrimEnd()),
-            _ when PodObstacle.Of(Pod) is { IsFailure: true } waiting =>
+            null or { Waiting: not null } when PodObstacle.Of(Pod) is { IsFailure: true } waiting =>
                 Update(TaskState.TaskFailed, Reason.ContainerLaunchFailed, $"{waiting.Reason}: {waiting.Message}"),
             _ when Pod.IsFinished => Update(TaskState.TaskFailed, Reason.ContainerLaunchFailed, Pod.Status.Message),
             _ => null,

@@ -82,6 +82,8 @@ public sealed partial class DashboardPermissionTests
         var shown = (await ApplyAsync(browser, "preview", space, Map("mine"))).Text("shown");
         await ApplyAsync(browser, "apply", space, Map("theirs"));
 
+        using var unconfirmed = await PostAsync(browser, "apply", space, Map("mine"));
+        Assert.Equal(HttpStatusCode.BadRequest, unconfirmed.StatusCode);
         var again = await ApplyAsync(browser, $"apply&shown={shown}", space, Map("mine"));
         Assert.Contains("-   a: theirs", again.Items("objects").Single().Text("diff"));
         Assert.Equal(["unchanged"], Outcomes(await ApplyAsync(browser, "preview", space, Map("theirs"))));

@@ -19,6 +19,9 @@ public sealed class ThreeWayMergeTests
     [InlineData(null, """{"a":null}""", """{"a":1}""", "{}")]
     [InlineData("""{"a":null}""", """{"a":null}""", """{"a":1}""", "{}")]
     [InlineData("""{"a":5}""", """{"a":null}""", """{"a":1}""", "{}")]
+    // A bare map is a placeholder for other writers.
+    [InlineData("""{"data":null}""", """{"data":null}""", """{"data":{"k":"v"}}""", """{"data":{"k":"v"}}""")]
+    [InlineData("""{"data":{"k":"v"}}""", """{"data":null}""", """{"data":{"k":"v"}}""", "{}")]
     // Containers are matched by name. Server defaults and injected sidecars are preserved, and a container dropped from
     // the file is removed.
     [InlineData(

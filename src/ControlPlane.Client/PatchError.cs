@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 
-namespace ControlPlane.Dashboard.Live;
+namespace ControlPlane.Client;
 
 /// <summary>The error for a malformed patch quotes the whole object, even a Secret, as in Kubernetes.</summary>
 internal static partial class PatchError
