@@ -60,6 +60,11 @@ public sealed partial class DatabaseTests(ITestOutputHelper output) : IAsyncDisp
         // The way to a new major version.
         await RunAsync("controlplane app db destroy postgres --confirm shop");
         await DeployAsync(both);
+        var kept = await Eventually.BecomesAsync(
+            () => RunAsync($"controlplane backup histories 2>&1 | awk '/^kept.*-{postgres} / {{ print $1 }}'"),
+            id => id != "");
+        await RunAsync($"controlplane app db restore postgres --history {kept}");
+        Assert.Equal("2", await SqlAsync("select count(*) from t"));
         Assert.Contains("add --confirm shop", await RunAsync("controlplane app db destroy redis --confirm other", 2));
         await RunAsync("controlplane app db import postgres ../p.dump; controlplane app db import redis ../r.rdb");
         Assert.Equal("50000|", await SqlAsync("select count(*), to_regclass($$later$$) from t"));
