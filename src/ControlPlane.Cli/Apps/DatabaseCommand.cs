@@ -5,7 +5,6 @@ using ControlPlane.Apps.Databases;
 using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Sessions;
 using ControlPlane.Cli.Backups;
-using ControlPlane.Cli.Objects;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Cli.Runtime.Follow;
 using ControlPlane.Databases.Engines;

@@ -5,7 +5,6 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Backups.Volumes;
-using ControlPlane.Cli.Objects;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Cli.Runtime.Follow;
 

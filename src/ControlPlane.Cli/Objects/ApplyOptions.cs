@@ -1,6 +1,5 @@
 using System.CommandLine;
 using ControlPlane.Applying;
-using ControlPlane.Cli.Runtime;
 
 namespace ControlPlane.Cli.Objects;
 

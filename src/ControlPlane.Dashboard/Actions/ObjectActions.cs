@@ -75,7 +75,8 @@ internal static class ObjectActions
         var command = $"controlplane app rollback -n {app.Namespace} -a {name} v{number}";
         var permission = new ViewerPermission("update", Deployment.Resource, app.Namespace);
         var change = new AppChange(permission, (apps, stop) => apps.RollBackAsync(app, number, stop));
-        var effect = $"Makes a release with the image and the processes of v{number}. Data is not rolled back.";
+        var effect = $"Makes a release with the image and the processes of v{number}. The current config stays if "
+            + $"that image is another one, and otherwise returns to that of v{number}. Data is not rolled back.";
         return [new("rollback", $"Roll back to v{number}", command, change) { Effect = effect }];
     }
 
