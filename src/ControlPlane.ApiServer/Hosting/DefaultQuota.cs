@@ -60,10 +60,11 @@ internal sealed class DefaultQuota(
 
         if (leadership is not { IsLeader: true, IsReady: true }) return;
 
-        // A server of the previous release publishes nothing.
         var voters = store.Members.Where(member => member.Role != MemberRole.Learner)
-            .Select(member => _records.Find($"{member.Id}")).OfType<JsonObject>().ToList();
-        if (hasFlag || voters.Exists(voter => voter.Flag("hasFlag") == true)) return;
+            .Select(member => _records.Find($"{member.Id}") as JsonObject).ToList();
+
+        // A server of the previous release publishes nothing. It may have the flag, and would keep a lowered quota.
+        if (hasFlag || voters.Exists(voter => voter is null || voter.Flag("hasFlag") == true)) return;
         var smallestBytes = voters.Min(voter => voter.Number("heapBytes")) ?? heapBytes;
         var currentBytes = store.Latest.QuotaBytes;
         var wantedBytes = For(smallestBytes, currentBytes, usedBytes);
