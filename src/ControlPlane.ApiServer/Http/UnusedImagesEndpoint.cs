@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Storage;
@@ -42,22 +43,36 @@ internal sealed class UnusedImagesEndpoint(PipelineContext context)
         {
             if (_named is not null && context.Time.GetUptime() - _scannedAt < ScanLifetime) return _named;
             _scannedAt = context.Time.GetUptime();
-            return _named = [.. context.Kinds.Latest.All.Where(WorkloadTemplates.ExistIn)
-                .SelectMany(resource => ImagesOf(resource, view)).Distinct().SelectMany(NamesOf)];
+            var templates = context.Kinds.Latest.All.Where(WorkloadTemplates.ExistIn)
+                .SelectMany(resource => TemplatesOf(resource, view));
+            var images = templates.Concat(PendingPods(view)).SelectMany(ImagesOf);
+            return _named = [.. images.Distinct().SelectMany(NamesOf)];
         }
     }
 
-    private IEnumerable<string> ImagesOf(ResourceDescriptor resource, StoreView view)
+    private IEnumerable<JsonObject> TemplatesOf(ResourceDescriptor resource, StoreView view)
     {
         var prefix = ObjectKeys.Prefix(resource, null);
         return from stored in view.Range(prefix, ObjectKeys.EndOf(prefix))
                let record = context.Values.Check(resource, stored)
                where record is not null
                from template in WorkloadTemplates.Of(StoredObjects.ToDocument(record), resource)
-               from list in (string[])["initContainers", "containers"]
-               from container in template.Pod.Items("spec", list)
-               select container.Text("image");
+               select template.Pod;
     }
+
+    // A pod may have no template, and holds its images on a node only once its containers start.
+    private IEnumerable<JsonObject> PendingPods(StoreView view)
+    {
+        var prefix = ObjectKeys.Prefix(Pod.Resource, null);
+        foreach (var stored in view.Range(prefix, ObjectKeys.EndOf(prefix)))
+        {
+            if (stored.Value.Span.IndexOf("\"Pending\""u8) < 0) continue;
+            if (context.Values.Check(Pod.Resource, stored) is { } record) yield return StoredObjects.ToDocument(record);
+        }
+    }
+
+    private static IEnumerable<string> ImagesOf(JsonObject pod) => pod.Items("spec", "initContainers")
+        .Concat(pod.Items("spec", "containers")).Select(container => container.Text("image"));
 
     // With a digest, the tag does not matter.
     private static string[] NamesOf(string image)

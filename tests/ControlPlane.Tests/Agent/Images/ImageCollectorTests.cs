@@ -63,6 +63,11 @@ public sealed class ImageCollectorTests : IDisposable
              "restartPolicy":"Never","containers":[{"name":"a","image":"monthly:1"}]}}}}}}
             """);
         Assert.Equal(201, code);
+        var (podCode, _) = await server.SendAsync("POST", "/api/v1/namespaces/shop/pods", """
+            {"metadata":{"name":"a"},"spec":{"containers":[{"name":"a","image":"pending:1"}]}}
+            """);
+        Assert.Equal(201, podCode);
+        await AddAsync("pending");
         string[] registered = [$"{ImageTag.RegistryHost}/shop/web", $"{ImageTag.RegistryHost}/gone/source"];
         foreach (var name in (string[])["loaded", "used", "old", "monthly", .. registered]) await AddAsync(name);
         var note = Path.Combine(_data, "note");
@@ -77,12 +82,12 @@ public sealed class ImageCollectorTests : IDisposable
 
         _time.Advance(TimeSpan.FromDays(6));
         await collector.ExpireAsync(default);
-        Assert.Equal(["web", "loaded", "monthly", "old", "used"], Names());
+        Assert.Equal(["web", "loaded", "monthly", "old", "pending", "used"], Names());
 
         _time.Advance(TimeSpan.FromDays(1));
         await collector.ExpireAsync(default);
-        Assert.Equal(["loaded", "monthly", "used"], Names());
-        Assert.Equal(3, Directory.GetDirectories(_store.Layers).Length);
+        Assert.Equal(["loaded", "monthly", "pending", "used"], Names());
+        Assert.Equal(4, Directory.GetDirectories(_store.Layers).Length);
         using var user = server.Client(ServerFixture.NobodyToken);
         Assert.Equal(403, (await ServerFixture.SendAsync(user, "POST", UnusedImages.Path, "{}")).Code);
     }
