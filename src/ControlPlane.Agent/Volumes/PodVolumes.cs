@@ -88,7 +88,8 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
             var bind = new BindMount(paths[volume.Name], target, isReadOnly) { Propagation = PropagationOf(mount) };
             if (SubPathOf(mount, variables) is { Length: > 0 } subPath)
             {
-                if (volume.HoldsSecret()) KeepInMemory(directory.SubPaths);
+                // Before the pod's first copy of any volume, because the tmpfs would hide an earlier one.
+                if (isProjected && pod.Spec.Volumes.Any(one => one.HoldsSecret())) KeepInMemory(directory.SubPaths);
                 bind = !isProjected ? WithSubPath(bind, subPath)
                     : bind with { Source = Snapshot(bind.Source, subPath, directory.SubPath(container.Name, index)) };
             }

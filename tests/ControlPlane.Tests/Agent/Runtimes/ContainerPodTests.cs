@@ -200,14 +200,19 @@ public sealed class ContainerPodTests : IAsyncLifetime
         await using var agent = await StartAsync();
         agent.Api.Create(Secret.Resource,
             Given.Parse("{'metadata':{'name':'login','namespace':'default'},'data':{'key':'eAo='}}"));
-        agent.Api.AddPod("reader", ImagePod("cat /all/key /one /proc/interrupts; stat -f -c %T /all /one",
-            main => main["volumeMounts"] = new JsonArray(Given.Parse("{'name':'v','mountPath':'/all'}"),
+        agent.Api.Create(ConfigMap.Resource,
+            Given.Parse("{'metadata':{'name':'plain','namespace':'default'},'data':{'key':'y'}}"));
+        agent.Api.AddPod("reader", ImagePod("cat /first /all/key /one /proc/interrupts; stat -f -c %T /all /one",
+            main => main["volumeMounts"] = new JsonArray(
+                Given.Parse("{'name':'c','mountPath':'/first','subPath':'key'}"),
+                Given.Parse("{'name':'v','mountPath':'/all'}"),
                 Given.Parse("{'name':'v','mountPath':'/one','subPath':'key'}")),
-            spec => spec["volumes"] = new JsonArray(Given.Parse("{'name':'v','secret':{'secretName':'login'}}"))));
+            spec => spec["volumes"] = new JsonArray(Given.Parse("{'name':'c','configMap':{'name':'plain'}}"),
+                Given.Parse("{'name':'v','secret':{'secretName':'login'}}"))));
 
         await agent.UntilAsync("reader", "Succeeded");
 
-        Assert.Equal("x\nx\ntmpfs\ntmpfs\n", agent.Log("reader"));
+        Assert.Equal("yx\nx\ntmpfs\ntmpfs\n", agent.Log("reader"));
         await UntilAsync(() => !File.ReadAllText("/proc/mounts").Contains($"{agent.Data}/pods"), () => "unmounted");
     }
 
