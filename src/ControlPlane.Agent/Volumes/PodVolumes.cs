@@ -28,11 +28,13 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool canMount)
         var path = directory.Volume(volume.Name);
         lock (directory.VolumeLock)
         {
-            // Running containers may have the files that an earlier release wrote to the disk.
-            if (volume.HoldsSecret() && AtomicWriter.VersionOf(path) is null) KeepInMemory(path);
             try
             {
-                AtomicWriter.Write(path, ProjectedFiles.Of(pod, volume, node, sources, tokens), Group);
+                var files = ProjectedFiles.Of(pod, volume, node, sources, tokens);
+
+                // Running containers may have the files that an earlier release wrote to the disk.
+                if (volume.HoldsSecret() && AtomicWriter.VersionOf(path) is null) KeepInMemory(path);
+                AtomicWriter.Write(path, files, Group);
             }
             catch (ConfigurationMissingException) when (AtomicWriter.VersionOf(path) is not null)
             {
