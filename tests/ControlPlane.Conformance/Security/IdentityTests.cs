@@ -109,9 +109,9 @@ public sealed class IdentityTests(DevServer server) : IClassFixture<DevServer>
         }
 
         await admin.OkAsync("create", "namespace", "shop");
-        Assert.Contains("enforce=baseline", await UserAsync("add alice --role view --namespace shop"));
+        Assert.Contains("level baseline", await UserAsync("add alice --role edit --namespace shop"));
         Assert.Contains("enforce=baseline", await admin.OkAsync("get", "namespace", "shop", "--show-labels"));
-        Assert.Matches("alice .* view in shop", await UserAsync("list"));
+        Assert.Matches("alice .*edit in shop", await UserAsync("list"));
         string[] other = ["--server", group.Url(1)];
         Assert.Contains("Forbidden", await alice.RejectedAsync("", ["get", "pods", "-n", "default", .. other]));
         await using var watch = alice.Start(["get", "--raw", "/api/v1/namespaces/shop/configmaps?watch=1", .. other]);
