@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Storage;
@@ -6,7 +7,7 @@ using ControlPlane.ApiServer.Storage;
 namespace ControlPlane.ApiServer.Admission.PodSecurity;
 
 /// <summary>
-/// Gives a namespace the Pod Security level <c>baseline</c>, in the transaction of the RoleBinding or Role that lets
+/// Gives a namespace the Pod Security level <c>baseline</c>, in the transaction of the RoleBinding or role that lets
 /// people run pods there (ADR 268). A namespace that has a level keeps it, also <c>privileged</c>.
 /// </summary>
 internal sealed class BindingLevelAdmission(ClusterAuthorizer authorizer, StoredValueValidator values) : AdmissionPlugin
@@ -14,57 +15,86 @@ internal sealed class BindingLevelAdmission(ClusterAuthorizer authorizer, Stored
     private static readonly SecurityPolicy Baseline = new(SecurityLevel.Baseline, SecurityPolicy.Latest);
     private static readonly ResourceDescriptor Bindings = RbacResources.OfKind("RoleBinding");
 
-    public override bool Handles(in AdmissionTarget target) =>
-        target.WritesObject && target.Resource is { Plural: "rolebindings" or "roles", Group: RbacResources.Group };
+    public override bool Handles(in AdmissionTarget target) => target.WritesObject
+        && target.Resource is { Plural: "rolebindings" or "roles" or "clusterroles", Group: RbacResources.Group };
 
     public override void Validate(AdmissionRequest request)
     {
-        if (FindPerson(request) is not { } person) return;
-        var name = request.Namespace;
-        if (FindViolations(request).FirstOrDefault() is { } violation)
+        foreach (var (name, person, _) in FindUnprotected(request))
         {
-            throw ApiErrors.Forbidden(request.Resource, request.Name, $"{Excerpt.Of(person, 60)} could become root on "
-                + $"the nodes, because namespace {name} has no Pod Security level, and {violation}. Remove that, or "
-                + $"choose a level first: kubectl label namespace {name} {PodGrants.Label}=baseline (or privileged)");
-        }
+            if (FindViolations(request, name).FirstOrDefault() is { } violation)
+            {
+                throw ApiErrors.Forbidden(request.Resource, request.Name,
+                    $"{Excerpt.Of(person, 60)} could become root on the nodes, because namespace {name} has no Pod "
+                    + $"Security level, and {violation}. Remove that, or choose a level first: "
+                    + $"kubectl label namespace {name} {PodGrants.Label}=baseline (or privileged)");
+            }
 
-        request.Warnings.Add($"namespace {name} gets {PodGrants.Label}=baseline, so that its pods cannot be "
-            + "privileged, mount host paths or run as host processes");
+            request.Warnings.Add($"namespace {name} gets {PodGrants.Label}=baseline, so that its pods cannot be "
+                + "privileged, mount host paths or run as host processes");
+        }
     }
 
     public override void Commit(AdmissionRequest request)
     {
-        if (request.IsRemoval || FindPerson(request) is null) return;
-        var document = StoredObjects.ToDocument(request.NamespaceRecord!);
-        document.Metadata().ObjectOrNew("labels")[PodGrants.Label] = "baseline";
-        request.Include(new Replacement(request.NamespaceRecord!, StoredForm.Encode(document)));
+        if (request.IsRemoval) return;
+        foreach (var (_, _, record) in FindUnprotected(request))
+        {
+            var document = StoredObjects.ToDocument(record);
+            document.Metadata().ObjectOrNew("labels")[PodGrants.Label] = "baseline";
+            request.Include(new Replacement(record, StoredForm.Encode(document)));
+        }
     }
 
-    // Returns someone whom the write lets run pods in a namespace without a level.
+    private static bool HasLevel(Store.Record record) =>
+        StoredObjects.ToDocument(record).Text("metadata", "labels", PodGrants.Label) != "";
+
+    // Returns each namespace without a level in which the write lets someone run pods.
+    private IEnumerable<(string Name, string Person, Store.Record Record)> FindUnprotected(AdmissionRequest request)
+    {
+        if (request.Namespace is { Length: > 0 } own)
+        {
+            if (request.NamespaceRecord is not { } home || HasLevel(home)) yield break;
+            if (FindPerson(request) is { } person) yield return (own, person, home);
+            yield break;
+        }
+
+        var bindings = FindWidenedBindings(request, "ClusterRole").ToLookup(one => one.Text("metadata", "namespace"));
+        if (bindings.Count == 0) yield break;
+        foreach (var record in RecordsOf(request, Namespace.Resource, null).Where(one => !HasLevel(one)))
+        {
+            var name = StoredObjects.ToDocument(record).Text("metadata", "name");
+            var first = bindings[name].SelectMany(PodGrants.PeopleIn).FirstOrDefault();
+            if (first is not null) yield return (name, first, record);
+        }
+    }
+
+    // Returns someone whom a RoleBinding or Role newly lets run pods.
     private string? FindPerson(AdmissionRequest request)
     {
-        if (request.NamespaceRecord is not { } record) return null;
-        if (StoredObjects.ToDocument(record).Text("metadata", "labels", PodGrants.Label) != "") return null;
-        if (request.Object.Object("roleRef") is not { } role) return FindPersonOfRole(request);
+        if (request.Object.Object("roleRef") is not { } role)
+        {
+            return FindWidenedBindings(request, "Role").SelectMany(PodGrants.PeopleIn).FirstOrDefault();
+        }
+
         var rules = authorizer.Policy.FindRole(role.Text("kind"), request.Namespace, role.Text("name"));
         if (rules is null || !PodGrants.RunsPods(rules.Value, request.Namespace)) return null;
         return PodGrants.PeopleIn(request.Object).Except(PodGrants.PeopleIn(request.OldObject)).FirstOrDefault();
     }
 
-    // A binding may precede its Role, or the rule that it gains.
-    private string? FindPersonOfRole(AdmissionRequest request)
+    // A binding may precede its role, or the rule that the role gains. Aggregation writes such rules too.
+    private IEnumerable<JsonObject> FindWidenedBindings(AdmissionRequest request, string roleKind)
     {
-        if (!PodGrants.RunsPods(PolicyRules.Of(request.Object!), request.Namespace)) return null;
-        if (request.OldObject is { } old && PodGrants.RunsPods(PolicyRules.Of(old), request.Namespace)) return null;
-        return DocumentsOf(request, Bindings)
-            .Where(one => one.Text("roleRef", "kind") == "Role" && one.Text("roleRef", "name") == request.Name)
-            .SelectMany(PodGrants.PeopleIn).FirstOrDefault();
+        if (!PodGrants.RunsPods(PolicyRules.Of(request.Object!), request.Namespace)) return [];
+        if (request.OldObject is { } old && PodGrants.RunsPods(PolicyRules.Of(old), request.Namespace)) return [];
+        return RecordsOf(request, Bindings, request.Namespace).Select(StoredObjects.ToDocument)
+            .Where(one => one.Text("roleRef", "kind") == roleKind && one.Text("roleRef", "name") == request.Name);
     }
 
     // A Deployment's earlier ReplicaSets start no pods unless it is rolled back.
-    private IEnumerable<string> FindViolations(AdmissionRequest request) =>
+    private IEnumerable<string> FindViolations(AdmissionRequest request, string @namespace) =>
         from kind in PodGrants.Workloads
-        from item in DocumentsOf(request, kind)
+        from item in RecordsOf(request, kind, @namespace).Select(StoredObjects.ToDocument)
         where item.Text("status", "phase") is not (PodPhase.Succeeded or PodPhase.Failed)
         where item.TextOrNull("status", "completionTime") is null
         where kind.Plural != "replicasets" || item.Count("metadata", "ownerReferences") == 0
@@ -75,10 +105,10 @@ internal sealed class BindingLevelAdmission(ClusterAuthorizer authorizer, Stored
     private static IEnumerable<JsonObject> PodsOf(JsonObject item, ResourceDescriptor kind) =>
         kind == Pod.Resource ? [item] : WorkloadTemplates.Of(item, kind).Select(template => template.Pod);
 
-    private IEnumerable<JsonObject> DocumentsOf(AdmissionRequest request, ResourceDescriptor kind)
+    private IEnumerable<Store.Record> RecordsOf(AdmissionRequest request, ResourceDescriptor kind, string? @namespace)
     {
-        var start = ObjectKeys.Prefix(kind, request.Namespace);
+        var start = ObjectKeys.Prefix(kind, @namespace);
         return request.View.Range(start, ObjectKeys.EndOf(start)).Select(record => values.Check(kind, record))
-            .OfType<Store.Record>().Select(StoredObjects.ToDocument);
+            .OfType<Store.Record>();
     }
 }

@@ -50,6 +50,21 @@ public sealed class BindingLevelTests
         Assert.Contains("kubectl label namespace team", error.Message);
     }
 
+    [Theory]
+    [InlineData("", true)]
+    [InlineData(Privileged, false)]
+    public async Task A_ClusterRole_that_follows_its_binding_sets_the_level_too(string labels, bool isRestricted)
+    {
+        await using var api = await StartAsync(labels);
+        await BindAsync(api, Ann, "ClusterRole");
+        await api.CreateAsync(RbacResources.ClusterRoles, "r", $"rules: [{{{CreatesPods}}}]");
+
+        var error = await Record.ExceptionAsync(() => CreateHostPodAsync(api));
+
+        Assert.Equal(isRestricted, error is not null);
+        if (error is not null) Assert.Contains("violates PodSecurity \"baseline:latest\"", error.Message);
+    }
+
     private static async Task<TestPipeline> StartAsync(string labels)
     {
         var api = await TestPipeline.StartAsync();
@@ -60,9 +75,9 @@ public sealed class BindingLevelTests
     private static async Task CreateRoleAsync(TestPipeline api, string rule) =>
         await api.CreateAsync(RbacResources.OfKind("Role"), "r", $"{InTeam}, rules: [{{{rule}}}]");
 
-    private static async Task BindAsync(TestPipeline api, string subject) => await api.CreateAsync(
-        RbacResources.OfKind("RoleBinding"), "r",
-        $"{InTeam}, roleRef: {{kind: Role, name: r}}, subjects: [{{{subject}}}]");
+    private static async Task BindAsync(TestPipeline api, string subject, string roleKind = "Role") =>
+        await api.CreateAsync(RbacResources.OfKind("RoleBinding"), "r",
+            $"{InTeam}, roleRef: {{kind: {roleKind}, name: r}}, subjects: [{{{subject}}}]");
 
     private static async Task CreateHostPodAsync(TestPipeline api) => await api.CreateAsync(
         Pod.Resource, "host", $"{InTeam}, spec: {{hostPID: true, containers: [{{name: c, image: i}}]}}");
