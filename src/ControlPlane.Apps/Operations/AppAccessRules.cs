@@ -20,9 +20,9 @@ namespace ControlPlane.Apps.Operations;
 internal static class AppAccessRules
 {
     private const string AuthType = SavedAccessRules.AuthType, AuthSecret = SavedAccessRules.AuthSecret;
-    private const string AuthFormat = IngressPolicy.Nginx + "auth-secret-type";
+    private const string AuthFormat = SavedAccessRules.AuthFormat;
     private const string Allowlist = SavedAccessRules.AllowlistAnnotation;
-    private const string AllowlistAlias = IngressPolicy.Nginx + "allowlist-source-range";
+    private const string AllowlistAlias = SavedAccessRules.AllowlistAlias;
 
     // The values of IngressPolicy.RequireAnnotation.
     private const string Access = "access", Redirects = "redirects";

@@ -198,7 +198,7 @@ internal static partial class AppChanges
         await held.PauseDatabaseControllerAsync(stop);
         if (await SavedAccessRules.SaveCurrentAsync(store, stop))
         {
-            app.Terminal.Out.WriteLine($"Keeping the password or allowlist for the next deploy of {store.Name}");
+            app.Terminal.Out.WriteLine($"Keeping the access rules for the next deploy of {store.Name}");
         }
 
         var keys = await store.ServiceKeysAsync(stop);

@@ -6,28 +6,30 @@ using ControlPlane.Api.Kinds.Secrets;
 namespace ControlPlane.Apps.Releases;
 
 /// <summary>
-/// The password and allowlist of an app that has no Ingress: before its first deploy, and after a destroy. Its next
+/// The access rules of an app that has no Ingress: before its first deploy, and after a destroy. Its next
 /// Ingress is created with them. They are stored in a Secret without the app's label, which a destroy therefore keeps.
 /// </summary>
 /// <param name="Passwords">An htpasswd file in base64, or null.</param>
 /// <param name="Allowlist">Addresses and CIDRs, separated by commas, or null.</param>
-internal sealed record SavedAccessRules(string? Passwords, string? Allowlist)
+/// <param name="Others">The annotations of rules that have no command, as a JSON object, or null.</param>
+internal sealed record SavedAccessRules(string? Passwords, string? Allowlist, string? Others = null)
 {
     public const string AuthType = IngressPolicy.Nginx + "auth-type", AuthSecret = IngressPolicy.Nginx + "auth-secret";
     public const string AllowlistAnnotation = IngressPolicy.Nginx + "whitelist-source-range";
+    public const string AllowlistAlias = IngressPolicy.Nginx + "allowlist-source-range";
+    public const string AuthFormat = IngressPolicy.Nginx + "auth-secret-type";
 
     private const string SecretType = "controlplane.dev/access-rules";
-    private const string AllowlistKey = "allowlist";
+    private const string AllowlistKey = "allowlist", OthersKey = "annotations";
 
-    public bool IsEmpty => Passwords is null && Allowlist is null;
+    public bool IsEmpty => Passwords is null && Allowlist is null && Others is null;
 
     public static async Task<SavedAccessRules> ReadAsync(AppStore store, CancellationToken stop)
     {
         var secret = (await store.Client.FindAsync(KeyOf(store), stop))?.ToDocument();
         if (secret.Text("type") != SecretType) return new(null, null);
-        var allowlist = secret.TextOrNull("data", AllowlistKey);
         return new(secret.TextOrNull("data", PasswordFile.Key),
-            allowlist is null ? null : Encoding.UTF8.GetString(Convert.FromBase64String(allowlist)));
+            Decode(secret.TextOrNull("data", AllowlistKey)), Decode(secret.TextOrNull("data", OthersKey)));
     }
 
     /// <summary>Saves the rules of the app's Ingress, if it has one.</summary>
@@ -47,7 +49,8 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist)
         }
 
         var ranges = policy.Allowlist?.Select(range => $"{range.Address.ToText()}/{range.PrefixLength}");
-        var rules = new SavedAccessRules(passwords, ranges is null ? null : string.Join(',', ranges));
+        var others = OthersOf(ingress.As<IngressView>(), policy);
+        var rules = new SavedAccessRules(passwords, ranges is null ? null : string.Join(',', ranges), others);
         await rules.SaveAsync(store, stop);
         return !rules.IsEmpty;
     }
@@ -81,6 +84,7 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist)
         var data = new JsonObject();
         if (Passwords is not null) data[PasswordFile.Key] = Passwords;
         if (Allowlist is not null) data[AllowlistKey] = Convert.ToBase64String(Encoding.UTF8.GetBytes(Allowlist));
+        if (Others is not null) data[OthersKey] = Convert.ToBase64String(Encoding.UTF8.GetBytes(Others));
         secret["data"] = data;
         secret["apiVersion"] = "v1";
         secret["kind"] = "Secret";
@@ -93,6 +97,8 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist)
     {
         if (IsEmpty) return ingress;
         var annotations = ingress.Metadata().ObjectOrNew("annotations");
+        foreach (var (key, value) in JsonNode.Parse(Others ?? "{}")!.AsObject()) annotations[key] = value?.DeepClone();
+        if (Passwords is null && Allowlist is null) return ingress;
         annotations[IngressPolicy.RequireAnnotation] = IngressPolicy.RequiresGuard;
         if (Allowlist is not null) annotations[AllowlistAnnotation] = Allowlist;
         if (Passwords is null) return ingress;
@@ -101,6 +107,26 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist)
         annotations[AuthSecret] = PasswordSecretOf(store);
         return ingress;
     }
+
+    // Such a rule may span several annotations, so all of other controllers are kept, except the two converted rules.
+    private static string? OthersOf(IngressView ingress, IngressPolicy policy)
+    {
+        if (policy is { Denylist: null, ForwardAuth: null, Denials.Count: 0 }) return null;
+        var others = new JsonObject();
+        foreach (var (key, value) in ingress.Metadata.Annotations!)
+        {
+            var isPassword = key is AuthType or AuthSecret or AuthFormat;
+            var isAllowlist = key is AllowlistAnnotation or AllowlistAlias;
+            if (isPassword && policy.BasicAuth is not null) continue;
+            if (isAllowlist && policy.Allowlist is not null) continue;
+            if (ForeignAnnotations.IsForeign(key) || key == IngressPolicy.IgnoreAnnotation) others[key] = value;
+        }
+
+        return others.ToJsonString();
+    }
+
+    private static string? Decode(string? base64) =>
+        base64 is null ? null : Encoding.UTF8.GetString(Convert.FromBase64String(base64));
 
     private static ResourceKey KeyOf(AppStore store) => store.KeyOf(Secret.Resource, $"{store.Name}.access");
 }

@@ -257,7 +257,7 @@ internal sealed class AppRollout(ReleaseContext context, ReleaseLock held, AppRe
         if (await Store.FindOwnAsync(Store.KeyOf(IngressView.Resource), stop) is not null) return;
         var rules = await SavedAccessRules.ReadAsync(Store, stop);
         await CreateAsync(IngressView.Resource, await rules.ApplyAsync(Store, App.IngressOf(null), stop), stop);
-        if (!rules.IsEmpty) context.Out.WriteLine("Applied the saved password or allowlist");
+        if (!rules.IsEmpty) context.Out.WriteLine($"Applied the saved access rules of the Secret {Store.Name}.access");
     }
 
     private async Task CreateAsync(ResourceDescriptor resource, JsonObject document, CancellationToken stop)

@@ -111,7 +111,8 @@ public sealed class AppIngressTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("new.test has no certificate",
             await RunAsync("deploy shop --host new.test", kubeconfig: _pool.KubeConfig));
 
-        // A rule outlasts its app.
+        // A rule outlasts its app. So would the one that cannot be applied, and fail the next deploy.
+        await admin.OkAsync("annotate", "-n=staging", "ingress/shop", "konghq.com/plugins-");
         await RunAsync("app allowlist set -a shop 192.0.2.0/24");
         await RunAsync("app destroy -a shop --confirm shop");
         Assert.Contains("192.0.2.0/24", await RunAsync("app rules -a shop"));

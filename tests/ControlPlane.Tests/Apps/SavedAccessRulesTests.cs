@@ -33,4 +33,23 @@ public sealed class SavedAccessRulesTests
         Assert.True(await SavedAccessRules.SaveCurrentAsync(store, Stop));
         Assert.Equal(rules, await SavedAccessRules.ReadAsync(store, Stop));
     }
+
+    [Theory]
+    [InlineData(IngressPolicy.Nginx + "denylist-source-range", "192.0.2.0/24")]
+    [InlineData(IngressPolicy.Nginx + "auth-url", "http://login.default.svc/check")]
+    [InlineData("konghq.com/plugins", "key")]
+    public async Task A_rule_without_a_command_passes_to_the_next_Ingress(string key, string value)
+    {
+        var store = new AppStore(new TestApi(), "default", "shop");
+        var app = new AppVersion("shop", "default", "shop:1", new Dictionary<string, string>(), 80);
+        var ingress = app.IngressOf(null);
+        ingress.Metadata().ObjectOrNew("annotations")[key] = value;
+        await store.CreateAsync(IngressView.Resource, ingress, Stop);
+
+        Assert.True(await SavedAccessRules.SaveCurrentAsync(store, Stop));
+
+        var saved = await SavedAccessRules.ReadAsync(store, Stop);
+        var next = await saved.ApplyAsync(store, app.IngressOf(null), Stop);
+        Assert.Equal(value, next.Text("metadata", "annotations", key));
+    }
 }
