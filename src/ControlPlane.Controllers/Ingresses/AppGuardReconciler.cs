@@ -23,7 +23,7 @@ public sealed class AppGuardReconciler : IReconciler<IngressView>
 
     public static Interest Interest => Interest.For<IngressView>(ingress => AppOf(ingress) is not null)
         .Owns<NetworkPolicyView>()
-        .WatchesDeletions<NetworkPolicyView>((gone, world) => GuardedIn(world, gone.Metadata.Namespace))
+        .Watches<NetworkPolicyView>((policy, world) => GuardedIn(world, policy.Metadata.Namespace))
         .Watches<Node>((_, world) => GuardedIn(world, null), debounce: TimeSpan.FromSeconds(1))
         .Watches<IngressClassView>((_, world) => GuardedIn(world, null))
         .Watches<Deployment>().Watches<ConfigMap>();
@@ -44,7 +44,11 @@ public sealed class AppGuardReconciler : IReconciler<IngressView>
         // Policies add up, so a new one for pods that are isolated already would admit connections that are denied.
         var name = resource.Metadata.Name + Suffix;
         var exists = world.OwnedBy<NetworkPolicyView>(resource).Any(policy => policy.Metadata.Name == name);
-        if (!exists && IsIsolated(resource.Metadata.Namespace, app, world)) return plan.Own(resource);
+        var isolating = FindIsolating(resource.Metadata.Namespace, app, world).ToList();
+        if (!exists && isolating.Count > 0) return plan.Own(resource);
+
+        // A later policy that admits something adds to this one, but a default-deny must close the pods.
+        if (isolating.Exists(policy => policy.Spec.Ingress is not [_, ..])) return plan.Own(resource);
         return plan.Own(resource, PolicyOf(name, app, world));
     }
 
@@ -57,7 +61,7 @@ public sealed class AppGuardReconciler : IReconciler<IngressView>
     private static Dictionary<string, string> WebLabelsOf(string app) =>
         new() { [AppLabels.App] = app, [AppLabels.Process] = Web };
 
-    private static bool IsIsolated(string? @namespace, string app, World world)
+    private static IEnumerable<NetworkPolicyView> FindIsolating(string? @namespace, string app, World world)
     {
         // A user may have added labels to the template.
         var labels = WebLabelsOf(app);
@@ -68,7 +72,7 @@ public sealed class AppGuardReconciler : IReconciler<IngressView>
             foreach (var label in own.EnumerateObject()) labels[label.Name] = $"{label.Value}";
         }
 
-        return world.All<NetworkPolicyView>(@namespace).Any(policy =>
+        return world.All<NetworkPolicyView>(@namespace).Where(policy =>
             policy.Spec.PolicyTypes?.Contains("Ingress") != false && policy.Spec.PodSelector?.Matches(labels) != false);
     }
 

@@ -24,8 +24,10 @@ public sealed class AppGuardTests
         var world = Reconcile(_cluster.With(IngressOf(Password)));
         Assert.Equal(["namespace", "10.244.1.0/32"], PeersIn(world));
 
-        // As any policy that allows something, it outlasts a later default-deny.
-        world = Reconcile(world.With(NodeOf(2)).With(DefaultDeny));
+        // A later policy that admits something adds to it.
+        var metrics = Parse<NetworkPolicyView>("metadata: {name: metrics, namespace: team}, "
+            + "spec: {policyTypes: [Ingress], ingress: [{from: [], ports: [{port: 9090}]}]}");
+        world = Reconcile(world.With(NodeOf(2)).With(metrics));
         Assert.Equal(["namespace", "10.244.1.0/32", "10.244.2.0/32"], PeersIn(world));
 
         Assert.Empty(PeersIn(Reconcile(world.With(IngressOf("")))));
@@ -34,6 +36,14 @@ public sealed class AppGuardTests
     [Fact]
     public void A_password_admits_nothing_that_a_policy_denies() =>
         Assert.Empty(PeersIn(Reconcile(_cluster.With(DefaultDeny).With(IngressOf(Password)))));
+
+    [Fact]
+    public void A_later_default_deny_closes_what_the_password_had_admitted()
+    {
+        var world = Reconcile(_cluster.With(IngressOf(Password)));
+
+        Assert.Empty(PeersIn(Reconcile(world.With(DefaultDeny))));
+    }
 
     [Fact]
     public void The_pods_of_another_ingress_controller_are_not_cut_off() =>
