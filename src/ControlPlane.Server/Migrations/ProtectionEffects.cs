@@ -43,9 +43,12 @@ internal static class ProtectionEffects
     private static bool IsLimited(JsonObject node) => node.Items("status", "conditions")
         .Any(condition => condition.Text("type") == "ContainersLimited" && condition.Text("status") == "True");
 
-    // An agent with --runtime process has the same label, but lacks nothing.
+    // An agent with --runtime process has the same label, and may lack something else. Agents of 0.7 report what they
+    // lack only in the message.
     private static bool MayHaveFallenBack(JsonObject node) =>
-        node.Text("metadata", "labels", RuntimeLabels.Runtime) == "process" && IsLimited(node);
+        node.Text("metadata", "labels", RuntimeLabels.Runtime) == "process"
+        && node.Items("status", "conditions").Any(condition => condition.Text("type") == "ContainersLimited"
+            && condition.Text("message").Contains("cannot run images", StringComparison.Ordinal));
 
     private static bool HasRequirement(JsonObject? spec) => spec?.Parent.Deserialize(Pod.TypeInfo) is { } pod
         && pod.Spec.InitContainers.Concat(pod.Spec.Containers)

@@ -87,8 +87,9 @@ public sealed class UpgradeCheckTests
     }
 
     [Theory]
-    [InlineData($"Node a metadata: {{labels: {{controlplane.dev/runtime: process}}}}, {Limited}; "
-        + "Node b metadata: {labels: {controlplane.dev/runtime: process}}", "node a")]
+    [InlineData("Node a metadata: {labels: {controlplane.dev/runtime: process}}, status: {conditions: "
+        + "[{type: ContainersLimited, status: 'True', message: This agent cannot run images}]}; "
+        + $"Node b metadata: {{labels: {{controlplane.dev/runtime: process}}}}, {Limited}", "node a")]
     [InlineData("Deployment ns/a spec: {template: {spec: {hostUsers: false, containers: [{name: c}]}}}; "
         + "Pod ns/b spec: {hostUsers: true, containers: [{name: c}]}", "deployment ns/a")]
     [InlineData($"Node k {Limited}; Node m; NetworkPolicy ns/all; Pod ns/a spec: {{nodeName: k}}; "
