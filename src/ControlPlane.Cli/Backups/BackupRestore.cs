@@ -71,7 +71,9 @@ internal sealed class BackupRestore(RestoreTarget target, int apiPort, Terminal 
         return lasts[0];
     }
 
-    private async Task<CredentialJournal?> LoadJournalAsync(string source, List<byte[]> keys, CancellationToken stop)
+    /// <returns>Null if the location has no journal of that cluster.</returns>
+    private static async Task<CredentialJournal?> LoadJournalAsync(
+        string source, List<byte[]> keys, CancellationToken stop)
     {
         if (BackupName.Parse(source)?.Owner is not [_, ..] owner) return null;
         try
@@ -80,8 +82,11 @@ internal sealed class BackupRestore(RestoreTarget target, int apiPort, Terminal 
         }
         catch (Exception failure) when (failure is IOException or InvalidDataException or UnauthorizedAccessException)
         {
-            terminal.Error.WriteLine($"warning: cannot read the record of later revocations: {failure.Message}");
-            return null;
+            throw new UserException(
+                $"nothing was restored, because the record of later revocations cannot be read: {failure.Message}",
+                "If the backup key has changed since the backup, put both keys into the --identity file",
+                "If the record is lost, copy the backup to another directory and restore that file, on every server. "
+                    + "That lists the credentials that may have been revoked");
         }
     }
 

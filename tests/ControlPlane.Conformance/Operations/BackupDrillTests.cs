@@ -82,6 +82,10 @@ public sealed partial class BackupDrillTests(ITestOutputHelper output) : IAsyncD
         server.KillHard();
         await server.WaitForExitAsync();
 
+        await RunAsync("for file in $(find backups -path '*/credentials/*'); do echo junk > $file.junk; done");
+        await FailsAsync(restore, "the record of later revocations cannot be read");
+        await RunAsync("rmdir n1 && find backups -name '*.junk' -delete");
+
         await RunAsync($"{restore}; cmp s1/pki/encryption.keys n1/pki/encryption.keys");
         await StartServerAsync("n1", "n1", listen);
         await RunAsync("controlplane get pods --kubeconfig ann.kubeconfig");
