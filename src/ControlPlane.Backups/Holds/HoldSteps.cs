@@ -18,6 +18,11 @@ namespace ControlPlane.Backups.Holds;
 /// <summary>Lets a held cluster start only its databases, and later releases the other pods (ADR 245).</summary>
 internal sealed class HoldSteps(IResourceClient client, TimeProvider time, CancellationToken stop)
 {
+    /// <summary>In the hold's data: the first Jobs that could not be suspended, one a line with its error.</summary>
+    public const string RejectedJobsKey = "rejected-jobs";
+
+    private const int RejectedJobCountMax = 10;
+
     /// <summary>Gets the name of an object whose write was rejected, which does not delay the others.</summary>
     public required Action<string, Exception> OnError { get; init; }
 
@@ -59,7 +64,7 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
 
     private async Task ResumeInPlaceAsync(List<Pod> pods, bool keepsSchedules)
     {
-        var jobs = await SuspendJobsAsync(createdBefore: StartedAt);
+        if (await SuspendJobsAsync(createdBefore: StartedAt) is not { } jobs) return;
 
         // An agent that has cleaned up after such a pod would run it again.
         foreach (var pod in pods.Where(pod => !pod.IsFinished && jobs.Contains(pod.Metadata.ControllerRef?.Uid)))
@@ -70,24 +75,40 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
         await new Resumption(client, stop).RunAsync(keepsSchedules);
     }
 
-    /// <returns>The UIDs of the unfinished Jobs, which the original may have finished since the backup.</returns>
-    private async Task<HashSet<string?>> SuspendJobsAsync(DateTimeOffset createdBefore)
+    /// <returns>
+    /// The UIDs of the unfinished Jobs, which the original may have finished since the backup. Null if one of them
+    /// could not be suspended, so that the hold must stay.
+    /// </returns>
+    private async Task<HashSet<string?>?> SuspendJobsAsync(DateTimeOffset createdBefore)
     {
         var patch = new JsonObject { ["spec"] = new JsonObject { ["suspend"] = true } };
         patch.Metadata().ObjectOrNew("labels")[RestoredWork.SuspendedLabel] = "true";
         var jobs = (await client.ListAsync<Job>(ListQuery.All, stop))
             .FindAll(job => !job.IsFinished && job.Metadata.CreationTimestamp < createdBefore);
+        var rejected = new List<string>();
         foreach (var job in jobs.Where(job => job.Spec.Suspend != true))
         {
-            await client.MergePatchAsync(job.ToKey(), patch, stop).OrNullIfNotFound();
+            try
+            {
+                await client.MergePatchAsync(job.ToKey(), patch, stop).OrNullIfNotFound();
+            }
+            catch (ApiException rejection)
+            {
+                var name = $"{job.Metadata.Namespace}/{job.Metadata.Name}";
+                OnError(name, rejection);
+                rejected.Add($"{name}: {rejection.Message.ReplaceLineEndings(" ")}");
+            }
         }
 
+        var report = rejected.Count == 0 ? null : string.Join('\n', rejected.Take(RejectedJobCountMax));
+        await SetAsync(ClusterHold.Key, RejectedJobsKey, report);
+        if (report is not null) return null;
         return [.. jobs.Select(job => job.Metadata.Uid)];
     }
 
     private async Task PrepareAsync(List<Pod> pods)
     {
-        await SuspendJobsAsync(createdBefore: DateTimeOffset.MaxValue);
+        if (await SuspendJobsAsync(createdBefore: DateTimeOffset.MaxValue) is null) return;
 
         // No gate can be added to a pod. Their replacements get it. A node that returns would repeat a task that has
         // finished since the backup.

@@ -54,11 +54,7 @@ internal sealed class ResumeCommand(Cluster cluster, Terminal terminal, Cancella
         if (ClusterHold.IsIn(hold))
         {
             // Until then, the leader has not suspended the Jobs.
-            if (!hold.TryGetTime(out var since, "data", ClusterHold.SinceKey))
-            {
-                throw new UserException("the leader is still preparing the restored cluster; try again");
-            }
-
+            if (!hold.TryGetTime(out var since, "data", ClusterHold.SinceKey)) throw NotPrepared(hold);
             if (!isForced) await RequireOriginalOffAsync(hold, since, isPoweredOff);
             await ResumeAsync(keepsSchedules);
         }
@@ -72,6 +68,17 @@ internal sealed class ResumeCommand(Cluster cluster, Terminal terminal, Cancella
         {
             terminal.Out.WriteLine($"To claim its address, run: controlplane setup --floating-address {address}");
         }
+    }
+
+    private static UserException NotPrepared(JsonObject hold)
+    {
+        if (hold.TextOrNull("data", HoldSteps.RejectedJobsKey) is not { } jobs)
+        {
+            return new UserException("the leader is still preparing the restored cluster; try again");
+        }
+
+        return new UserException("the leader cannot suspend these Jobs, which the original may have run. Delete each, "
+            + "or change the admission policy that rejects the update, and try again", jobs.Split('\n'));
     }
 
     private async Task ResumeAsync(bool keepsSchedules)

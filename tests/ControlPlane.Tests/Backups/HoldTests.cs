@@ -89,6 +89,37 @@ public sealed class HoldTests
         Assert.Equal(isInPlace, (await _api.GetSettingsAsync(Stop)).FloatingAddress is not null);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_Job_that_cannot_be_suspended_is_named_and_keeps_the_hold(bool isInPlace)
+    {
+        const string Group = "admissionregistration.k8s.io";
+        const string Spec = "spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}";
+        var locked = Create(Job.Resource, $"metadata: {{name: a}}, {Spec}");
+        Create(Job.Resource, $"metadata: {{name: b}}, {Spec}");
+        Create(ResourceFacts.Of(Group, "v1", "validatingadmissionpolicies"),
+            "metadata: {name: p}, spec: {matchConstraints: {resourceRules: [{apiGroups: [batch], apiVersions: [v1], "
+            + "operations: [UPDATE], resources: [jobs], resourceNames: [a]}]}, "
+            + "validations: [{expression: 'false', message: frozen}]}");
+        var binding = Create(ResourceFacts.Of(Group, "v1", "validatingadmissionpolicybindings"),
+            "metadata: {name: p}, spec: {policyName: p, validationActions: [Deny]}");
+        Restore();
+        if (isInPlace) _api.Patch(ClusterHold.Key, TestPipeline.Parse("data: {in-place: 'true'}"));
+
+        var errors = new List<string>();
+        await new HoldSteps(_api, TimeProvider.System, Stop) { OnError = (item, _) => errors.Add(item) }.StepAsync();
+        Assert.Equal("ns/a", Assert.Single(errors));
+        Assert.Matches("^ns/a: .*frozen", HoldValue(HoldSteps.RejectedJobsKey));
+        Assert.Null(HoldValue(ClusterHold.SinceKey));
+        Assert.True(_api.Find<Job>(locked.Namespace, "b")!.Spec.Suspend);
+
+        _api.Delete(binding.Key);
+        await StepAsync();
+        Assert.True(_api.Find<Job>(locked.Namespace, "a")!.Spec.Suspend);
+        Assert.Null(HoldValue(HoldSteps.RejectedJobsKey));
+    }
+
     [Fact]
     public async Task No_request_creates_a_hold_or_gets_around_one()
     {
@@ -219,6 +250,8 @@ public sealed class HoldTests
 
     private static async Task<string> RejectionOfAsync(Task write) =>
         (await Assert.ThrowsAsync<ApiException>(() => write)).Message;
+
+    private string? HoldValue(string key) => _api.Find(ClusterHold.Key)?.ToDocument().TextOrNull("data", key);
 
     private void Restore()
     {
