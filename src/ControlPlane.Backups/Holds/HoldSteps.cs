@@ -21,7 +21,11 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
     /// <summary>In the hold's data: the first Jobs that could not be suspended, one a line with its error.</summary>
     public const string RejectedJobsKey = "rejected-jobs";
 
-    private const int RejectedJobCountMax = 10;
+    /// <summary>In the hold's data: the deleted pods that nothing recreates, as NAMESPACE/NAME, one a line.</summary>
+    public const string DeletedPodsKey = "deleted-pods";
+
+    // The lists must fit into a ConfigMap.
+    private const int RejectedJobCountMax = 10, DeletedPodCountMax = 1000;
 
     /// <summary>Gets the name of an object whose write was rejected, which does not delay the others.</summary>
     public required Action<string, Exception> OnError { get; init; }
@@ -53,10 +57,20 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
     private async Task DeleteOrphanedPodsAsync(List<Pod> pods)
     {
         var nodes = (await client.ListAsync<Node>(ListQuery.All, stop)).Select(node => node.Metadata.Name).ToHashSet();
-        foreach (var pod in pods.Where(pod => pod.IsBound && !pod.IsFinished && !nodes.Contains(pod.Spec.NodeName!)))
-        {
-            await TryAsync(pod.Metadata.Name, () => DeleteAsync(pod));
-        }
+        var orphans = pods.FindAll(pod => pod.IsBound && !pod.IsFinished && !nodes.Contains(pod.Spec.NodeName!));
+        await TryAsync(ClusterHold.Key.Name, () => RecordBarePodsAsync(orphans));
+        foreach (var pod in orphans) await TryAsync(pod.Metadata.Name, () => DeleteAsync(pod));
+    }
+
+    // Called before the deletion, so that a change of leader loses no name.
+    private async Task RecordBarePodsAsync(List<Pod> doomed)
+    {
+        var names = doomed.FindAll(pod => pod.Metadata.ControllerRef is null)
+            .ConvertAll(pod => $"{pod.Metadata.Namespace}/{pod.Metadata.Name}");
+        if (names.Count == 0) return;
+        var hold = (await client.GetAsync(ClusterHold.Key, stop)).ToDocument();
+        var known = hold.Text("data", DeletedPodsKey).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        await SetAsync(ClusterHold.Key, DeletedPodsKey, string.Join('\n', known.Union(names).Take(DeletedPodCountMax)));
     }
 
     private Task DeleteAsync(Pod pod) =>
@@ -113,7 +127,9 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
         // No gate can be added to a pod. Their replacements get it. A node that returns would repeat a task that has
         // finished since the backup.
         var startable = pods.Where(pod => !pod.IsBound || pod.Spec.RestartPolicy is "Never" or "OnFailure");
-        foreach (var pod in startable.Where(pod => !pod.IsFinished && !IsGated(pod))) await DeleteAsync(pod);
+        var doomed = startable.Where(pod => !pod.IsFinished && !IsGated(pod)).ToList();
+        await RecordBarePodsAsync(doomed);
+        foreach (var pod in doomed) await DeleteAsync(pod);
         if ((await client.GetSettingsAsync(stop)).FloatingAddress is { } address)
         {
             await SetAsync(ClusterHold.Key, ClusterSettings.FloatingAddressKey, address);

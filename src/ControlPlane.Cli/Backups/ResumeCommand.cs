@@ -57,6 +57,11 @@ internal sealed class ResumeCommand(Cluster cluster, Terminal terminal, Cancella
             if (!hold.TryGetTime(out var since, "data", ClusterHold.SinceKey)) throw NotPrepared(hold);
             if (!isForced) await RequireOriginalOffAsync(hold, since, isPoweredOff);
             await ResumeAsync(keepsSchedules);
+            if (hold.TextOrNull("data", HoldSteps.DeletedPodsKey) is { } pods)
+            {
+                terminal.Out.WriteLine("These pods were deleted, and no controller recreates them: "
+                    + $"{pods.Replace("\n", ", ")}. Create those again that you still need");
+            }
         }
         else if (!keepsSchedules)
         {

@@ -51,6 +51,7 @@ public sealed class HoldTests
         Restore();
         Assert.False(await StepAsync());
         Assert.Empty(_api.All<Pod>());
+        Assert.Equal("ns/worker\nns/pending", HoldValue(HoldSteps.DeletedPodsKey));
         Assert.Null((await _api.GetSettingsAsync(Stop)).FloatingAddress);
 
         var server = Create(
