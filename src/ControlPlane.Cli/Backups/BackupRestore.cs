@@ -14,6 +14,10 @@ internal sealed class BackupRestore(RestoreTarget target, int apiPort, Terminal 
 
     private static readonly string[] Parts = [BackupArchive.Registry, BackupArchive.Pki];
 
+    /// <summary>Whether it names a directory or an S3 prefix, whose last backup changes over time.</summary>
+    public static bool IsLocation(string source) => Directory.Exists(source)
+        || (source.StartsWith("s3://", StringComparison.Ordinal) && !source.EndsWith(".age", StringComparison.Ordinal));
+
     /// <summary>Returns the directories that a restore writes and that exist, also after an interruption.</summary>
     public List<string> ExistingDirectories()
     {
@@ -53,9 +57,7 @@ internal sealed class BackupRestore(RestoreTarget target, int apiPort, Terminal 
 
     private async Task<string> ResolveAsync(string source, List<byte[]> keys, CancellationToken stop)
     {
-        var isPrefix = source.StartsWith("s3://", StringComparison.Ordinal)
-            && !source.EndsWith(".age", StringComparison.Ordinal);
-        if (!isPrefix && !Directory.Exists(source)) return source;
+        if (!IsLocation(source)) return source;
         using var storage = new BackupLocation(source).Open();
         var backups = (await BackupCommand.FindAsync(storage, keys, stop)).Select(file => BackupName.Parse(file.Name));
         var lasts = backups.OfType<BackupName>().OrderByDescending(backup => backup.Time)

@@ -2,6 +2,7 @@ using System.Globalization;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Backups.Clusters;
 using ControlPlane.Backups.Storage;
+using ControlPlane.Cli.Backups;
 using ControlPlane.Cli.Installation;
 using ControlPlane.Cli.Membership;
 using ControlPlane.Cli.Runtime;
@@ -96,7 +97,14 @@ internal sealed class ServerReplacement(
         var urls = KnownServerViews.UrlsOf(saved, request);
         var views = admin is null ? [] : await Servers.ReadAsync(urls, stop);
         var works = views.Exists(view => view.Url == host.ApiUrl && view.Leader is not null);
-        if (works && restore.Backup == host.Backup) return host;
+        if (works && restore.Backup == host.Backup)
+        {
+            if (!BackupRestore.IsLocation(restore.Backup)) return host;
+            throw new UserException($"nothing was changed, because this server was restored from {host.Backup} before, "
+                + "and is running. To discard what it has and restore again, first stop every server",
+                "To finish the earlier restore, run: controlplane setup");
+        }
+
         var running = admin is null
             ? await KnownServerViews.FindListeningAsync(OtherUrls, stop)
             : views.Find(view => view.Url != host.ApiUrl || works)?.Url;

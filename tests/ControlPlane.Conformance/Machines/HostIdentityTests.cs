@@ -97,8 +97,9 @@ public sealed partial class HostIdentityTests(ITestOutputHelper output)
         await AdminAsync($"controlplane backup setup {Backups} --recipient $(controlplane backup keygen backup.key)");
         await EmptyStoreAsync(1, "is empty, but this host has been the member host-1");
 
-        var restore = $"--restore {Directory.GetFiles(Backups, "*.age")[0]} --identity backup.key";
-        Assert.Contains("Ready: host-1", await RunOnAsync(1, $"controlplane setup --replace-server {restore}"));
+        var restore = $"controlplane setup --replace-server --restore {Backups} --identity backup.key";
+        Assert.Contains("Ready: host-1", await RunOnAsync(1, restore));
+        Assert.Contains("first stop every server", await Hosts.FailsAsync(1, restore));
         await UntilAsync(1, $"{Admin}controlplane logs notes", "(?m)^started");
         Assert.Equal("first-row\n", await Hosts.OkAsync(1, $"cat {Root}/agent/volumes/*/rows"));
     }
