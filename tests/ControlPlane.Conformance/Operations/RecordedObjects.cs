@@ -22,8 +22,8 @@ internal sealed class RecordedObjects
             .Select(line => new Regex($@"^(?:{line})(?:$|[ .\[])")),
     ];
 
-    private static readonly Regex ChangesOfSuspension =
-        new(@"^Job \S+ \.(metadata\.(generation|managedFields)|spec\.suspend|status)");
+    private static readonly Regex ChangesOfSuspension = new(
+        @"^Job \S+ \.(metadata\.(generation|managedFields)|spec\.suspend|status\.(?!succeeded|completedIndexes))");
 
     // A restore deletes the pods that have no node, and the hold gates their replacements.
     private static readonly Regex PodCounts = new(
