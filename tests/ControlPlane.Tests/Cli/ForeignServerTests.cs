@@ -19,7 +19,7 @@ public sealed class ForeignServerTests
         var runs = await RunAllAsync(http => RespondAsync(http, code, "text/html", "<html>\nLog in</html>"));
         Assert.All(runs, run =>
         {
-            Assert.Equal(ExitCode.Failed, run.Result.ExitCode);
+            Assert.Equal(FailureCodeOf(run.Line), run.Result.ExitCode);
             Assert.Matches($@"http://127\.0\.0\.1:\d+/\S* returned a web page \({code}, ", run.Result.Error);
         });
     }
@@ -33,7 +33,7 @@ public sealed class ForeignServerTests
         Assert.Equal(ExitCode.Failed, runs.First(run => run.Line == "get events").Result.ExitCode);
         Assert.All(runs, run =>
         {
-            Assert.InRange(run.Result.ExitCode, ExitCode.Success, ExitCode.Failed);
+            Assert.InRange(run.Result.ExitCode, ExitCode.Success, FailureCodeOf(run.Line));
             Assert.DoesNotContain("   at ", run.Result.Error);
         });
     }
@@ -50,6 +50,9 @@ public sealed class ForeignServerTests
             Assert.Contains("did not respond within 0.05 s", run.Result.Error);
         });
     }
+
+    // As with kubectl, 1 from diff means that there are differences.
+    private static int FailureCodeOf(string line) => line.StartsWith("diff ") ? 2 : ExitCode.Failed;
 
     private static Task RespondAsync(HttpContext http, int code, string type, string body)
     {
