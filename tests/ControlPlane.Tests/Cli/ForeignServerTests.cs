@@ -46,7 +46,7 @@ public sealed class ForeignServerTests
         Assert.All(runs, run =>
         {
             // The client's version is useful by itself.
-            Assert.Equal(run.Line == "version" ? ExitCode.Success : ExitCode.Failed, run.Result.ExitCode);
+            Assert.Equal(run.Line == "version" ? ExitCode.Success : FailureCodeOf(run.Line), run.Result.ExitCode);
             Assert.Contains("did not respond within 0.05 s", run.Result.Error);
         });
     }

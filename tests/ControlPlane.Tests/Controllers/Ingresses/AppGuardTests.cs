@@ -72,6 +72,7 @@ public sealed class AppGuardTests
 
     private static IEnumerable<string> PeersIn(GivenWorld world) =>
         from policy in world.All<NetworkPolicyView>()
+        where policy.Metadata.Name == "shop.access"
         from rule in policy.Spec.Ingress ?? []
         from peer in rule.From!
         select peer.IpBlock?.Cidr ?? (peer is { PodSelector: not null, NamespaceSelector: null } ? "namespace" : "?");
