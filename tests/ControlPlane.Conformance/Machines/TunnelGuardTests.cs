@@ -126,9 +126,9 @@ public sealed class TunnelGuardTests(ITestOutputHelper output) : RentedHosts(out
         await Hosts.OkAsync(1, $"systemctl stop {Agent}");
         await AssertGuardedAsync();
 
-        // After a rollback, the agent adds a route to a new node, and may leave the table as it is.
+        // A route alone admits no sender, and the agent removes it.
         await Hosts.OkAsync(1, "ip route add 10.244.200.0/24 via 10.244.200.0 dev controlplane0 onlink proto static");
-        Assert.True(await Hosts.EntersTunnelAsync(3, Node, Node, _first, Unassigned));
+        Assert.False(await Hosts.EntersTunnelAsync(3, Node, Node, _first, Unassigned));
         await Hosts.OkAsync(1, $"systemctl start {Agent}");
         await DenyIngressAsync();
         await UntilAsync(2, InPod(Fetch(_first)), Unreachable);
