@@ -42,6 +42,9 @@ internal static class DerivedFields
             if (JsonNode.DeepEquals(value, now.Defaulted)) continue;
             switch (document[name])
             {
+                case JsonObject { Count: 0 } when was.Written is not null:
+                    // Nothing in it was derived, and another writer may have set it.
+                    break;
                 case JsonObject fields when !fieldType.IsAtomic:
                     Visit(fieldType, was, now, fields);
                     if (now.Written is null && fields.Count == 0) document.Remove(name);

@@ -140,6 +140,13 @@ public sealed class ApplyDifferentialTests(SharedServers shared, ITestOutputHelp
                 return null;
             }
 
+            // There, the default of a removed volume source stays, and is rejected beside the new source (ADR 275).
+            if (step.Type == ApplyType && ours.IsSuccess
+                && real.Body.Text("message").Contains("more than 1 volume type", StringComparison.Ordinal))
+            {
+                return null;
+            }
+
             if (real.Code != ours.Code) return Failure($"{real} there and {ours} here");
             if (real.Code == 409 && Conflicts(real) != Conflicts(ours))
             {
