@@ -1,7 +1,7 @@
 namespace ControlPlane.Controllers.Runtime;
 
 /// <summary>
-/// The recent writes for one object, which tell a loop from progress. In a loop, a reconciler creates the same name
+/// The recent writes for one object, which reveal a loop. In a loop, a reconciler creates the same name
 /// again and again, or patches an object again although only that object has changed. Thread-safe.
 /// </summary>
 internal sealed class WriteHistory

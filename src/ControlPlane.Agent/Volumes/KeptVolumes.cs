@@ -68,7 +68,7 @@ internal sealed class KeptVolumes(string root)
         var path = PathOf(kept);
         lock (Changes)
         {
-            // The rename comes first, so that nobody restores a part of the files.
+            // The rename comes first, so that no restore reads only a part of the files.
             if (!Directory.Exists(path)) return;
             AtomicFile.PublishDirectory(path, path + ErasingSuffix);
             File.Delete(path + RecordSuffix);

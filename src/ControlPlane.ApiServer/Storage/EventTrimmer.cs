@@ -15,7 +15,7 @@ internal sealed class EventTrimmer(IReplicatedStore store, StoreShares shares)
     // The deletions in one log entry.
     private const int PageSize = 500;
 
-    // Events may always take this part of the share, because they tell the team what has happened.
+    // Events may always take this part of the share, because they show the team what has happened.
     private const int KeptDivisor = 20;
 
     /// <summary>Does nothing on a follower. What fails is left to the next round.</summary>

@@ -42,7 +42,7 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist, st
         string? passwords = null;
         if (policy.BasicAuth is { } basic)
         {
-            // Without its Secret, the rule admits nobody, and so does an empty file.
+            // Without its Secret, the rule rejects every request, as it does with an empty file.
             var secret = await store.Client.FindAsync<Secret>(store.Namespace, basic.Secret, stop);
             var lines = PasswordFile.Read(secret, basic.IsMap).Select(user => $"{user.Key}:{user.Value}\n");
             passwords = Convert.ToBase64String(Encoding.Latin1.GetBytes(string.Concat(lines.DefaultIfEmpty("\n"))));

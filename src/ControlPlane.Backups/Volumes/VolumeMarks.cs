@@ -16,7 +16,7 @@ internal static class VolumeMarks
     /// <summary>Returns the patch that brings a volume's marks up to date, or null.</summary>
     public static JsonObject? PatchFor(PersistentVolume volume, PersistentVolumeClaim claim, Namespace team)
     {
-        // Whoever can create a claim can give it the name of any volume.
+        // Any user who can create a claim can give it the name of any volume.
         if (volume.LocalNode is null || volume.Spec.ClaimRef?.Uid != claim.Metadata.Uid) return null;
 
         // The cache may still have the namespace's predecessor.

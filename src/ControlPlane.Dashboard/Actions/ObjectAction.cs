@@ -20,7 +20,7 @@ internal sealed record ObjectAction(string Name, string Label, string Command, A
     /// </summary>
     public bool IsRemedy { get; init; }
 
-    /// <summary>What the dialog says will happen. It must not change while the object is merely running.</summary>
+    /// <summary>The effect that the dialog shows. It must not change while the object is merely running.</summary>
     public required string Effect { get; init; }
 
     /// <summary>What the action copies without showing it, such as a Job's template.</summary>

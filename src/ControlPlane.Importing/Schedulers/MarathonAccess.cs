@@ -78,7 +78,7 @@ internal sealed class MarathonAccess
         }
     }
 
-    // Without its Secret, an Ingress admits nobody.
+    // Without its Secret, an Ingress rejects every request.
     private void ReadPassword(SourceField label)
     {
         Annotations[$"{IngressPolicy.Nginx}auth-type"] = "basic";

@@ -54,7 +54,7 @@ internal static class ProtectionEffects
         && pod.Spec.InitContainers.Concat(pod.Spec.Containers)
             .Any(container => PodRequirements.FindUnmet(pod, container) is not null);
 
-    // The condition does not tell what is missing, so all candidates are named.
+    // The condition does not report what is missing, so all candidates are named.
     private static IEnumerable<string> FindUnenforcedPods(CheckedObjects all)
     {
         var limited = all[Node.Resource].Where(node => IsLimited(node.ToDocument())).Select(node => node.Name);

@@ -1,7 +1,7 @@
 namespace ControlPlane.Api.Kinds.Deployments;
 
 /// <summary>How far a Deployment has come toward its spec.</summary>
-/// <param name="IsObserved">False while the status is about an earlier spec, and so says nothing.</param>
+/// <param name="IsObserved">False while the status describes an earlier spec.</param>
 /// <param name="OldCount">The pods of earlier templates that are not terminating.</param>
 /// <param name="IsDone">Whether it has exactly the wanted pods, and all are current and available.</param>
 internal readonly record struct DeploymentRollout(bool IsObserved, int OldCount, bool IsDone)

@@ -1,6 +1,6 @@
 namespace ControlPlane.Api.Kinds.VolumeCopies;
 
-/// <summary>The condition that says whether a VolumeBackup has all the data, and its reasons.</summary>
+/// <summary>The condition that reports whether a VolumeBackup has all the data, and its reasons.</summary>
 internal static class BackupOutcome
 {
     public const string Condition = "Complete";
