@@ -167,7 +167,7 @@ internal sealed class HostAgentBuilder(
         });
         runner.OnCommitted += recorder.Observe;
         components.Add(new ProxyHistoryCopier(history, runner, _data, tasks));
-        var kept = new VolumeDirectories(_data).Kept;
+        var kept = new VolumeDirectories(_data);
         var evictions = new EvictionManager(
             runner, runtime, meter, retention, _data, options.FreeMinBytes, tasks, _time, _logger)
         {

@@ -85,29 +85,29 @@ internal sealed class EvictionManager(PodRunner runner, IHostRuntime runtime, IU
     {
         if (IsEvicting) return;
         var disk = new DriveInfo(Path.GetFullPath(data));
-        var largest = KeptVolumes.Reclaim(ReadScratchBytes);
+        var cause = KeptVolumes.Reclaim(ReadScratchUsage);
         if (logs.TryReclaim(() => disk.AvailableFreeSpace < freeMinBytes.Disk || Inodes.Of(data).AreLow)) return;
         if (disk.AvailableFreeSpace < freeMinBytes.Disk)
         {
             var external = await ReadExternalBytesAsync(cancellationToken);
-            bool MustGiveWay(string uid) => largest is null || runner.Find(uid)?.Pod.Metadata.Namespace == largest;
-            var hasVictim = Evict("ephemeral-storage", StopCause.DiskShort, uid =>
-                MustGiveWay(uid) ? new PodDirectory(data, uid).UsedBytes() + external.GetValueOrDefault(uid) : 0);
-            if (!hasVictim && largest is not null) KeptVolumes.ReclaimOne();
+            long BytesOf(string uid) => new PodDirectory(data, uid).UsedBytes() + external.GetValueOrDefault(uid);
+            var hasVictim = cause is not null && Evict("ephemeral-storage", StopCause.DiskShort,
+                uid => runner.Find(uid)?.Pod.Metadata.Namespace == cause ? BytesOf(uid) : 0);
+            if (!hasVictim) Evict("ephemeral-storage", StopCause.DiskShort, BytesOf);
         }
         else if (Inodes.Of(data) is { AreLow: true, Free: < FreeInodesMin } inodes)
         {
-            if (largest is null) EvictForInodes(inodes);
-            else KeptVolumes.ReclaimOne();
+            EvictForInodes(inodes);
         }
     }
 
     // Pods take nothing from volumes that have a disk of their own.
-    private List<(string Namespace, long Bytes)> ReadScratchBytes() =>
+    private List<(string Namespace, long Usage)> ReadScratchUsage(DiskShortage shortage) =>
         !Inodes.AreShared(data, new VolumeDirectories(data).Root) ? [] :
         [
             .. from actor in Candidates()
-               select (actor.Pod.Metadata.Namespace!, new PodDirectory(data, actor.Uid).UsedBytes()),
+               let files = new PodDirectory(data, actor.Uid)
+               select (actor.Pod.Metadata.Namespace!, shortage.IsOfInodes ? files.UsedInodes() : files.UsedBytes()),
         ];
 
     /// <returns>The size of containerd's writable layers, by pod UID.</returns>

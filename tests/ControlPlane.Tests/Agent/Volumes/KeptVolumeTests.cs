@@ -59,7 +59,7 @@ public sealed class KeptVolumeTests : IAsyncDisposable
     {
         Remove("blue", "old");
         foreach (var claim in "abcd") Remove("red", $"{claim}");
-        Assert.Null(Collector(roomCount: 3).Reclaim(() => []));
+        Assert.Null(Collector(roomCount: 3).Reclaim(_ => []));
         Assert.Equal("old c d", Claims);
         Assert.Contains("red/a", _events[0]);
     }
@@ -70,8 +70,41 @@ public sealed class KeptVolumeTests : IAsyncDisposable
         Remove("red", "a");
         Remove("red", "b");
         Remove("blue", "c");
-        Assert.Equal("blue", Collector(roomCount: 0).Reclaim(() => [("blue", 9 << 20)]));
+        Assert.Equal("blue", Collector(roomCount: 0).Reclaim(_ => [("blue", 9 << 20)]));
         Assert.Equal("a b", Claims);
+    }
+
+    [Fact]
+    public void A_team_that_fills_a_live_claim_loses_its_own_copies_and_no_others()
+    {
+        Fill(VolumeOf("blue", "large"), sizeMiB: 9);
+        Remove("blue", "a");
+        Remove("blue", "b");
+        Remove("red", "c");
+        Fill(VolumeOf("red", "filled"), sizeMiB: 4);
+        var collector = Collector(roomCount: 0);
+        Assert.Null(collector.Reclaim(_ => []));
+
+        // The growth shows only at the next measurement.
+        Fill(VolumeOf("red", "filled"), sizeMiB: 6);
+        Assert.Null(collector.Reclaim(_ => []));
+        Assert.Equal("a b c", Claims);
+        _time.Advance(TimeSpan.FromMinutes(1));
+        Assert.Equal("red", collector.Reclaim(_ => []));
+        Assert.Equal("a b", Claims);
+    }
+
+    [Fact]
+    public void A_larger_live_claim_does_not_shield_a_team_that_deletes_claims_in_a_loop()
+    {
+        Fill(VolumeOf("blue", "large"), sizeMiB: 9);
+        Remove("blue", "old");
+        foreach (var claim in "ab") Remove("red", $"{claim}");
+        var collector = Collector(roomCount: 1);
+        collector.Reclaim(_ => []);
+        foreach (var claim in "cd") Remove("red", $"{claim}");
+        collector.Reclaim(_ => []);
+        Assert.Equal("old", Claims);
     }
 
     [Theory]
@@ -85,22 +118,30 @@ public sealed class KeptVolumeTests : IAsyncDisposable
     }
 
     private KeptVolumeCollector Collector(int roomCount) =>
-        new(Directories.Kept, (_, message) => _events.Add(message), _tasks, _time)
+        new(Directories, (_, message) => _events.Add(message), _tasks, _time)
         {
-            IsUnderPressure = _ => Directories.Kept.List().Count > roomCount,
+            FindShortage = _ => Directories.Kept.List().Count > roomCount ? new DiskShortage(false, 1 << 20) : null,
         };
 
     private void Remove(string team, string claim, params (string Key, string Value)[] marks)
     {
+        var volume = VolumeOf(team, claim, marks);
+        Fill(volume, sizeMiB: 1);
+        Assert.True(Directories.Remove(volume, _time.GetUtcNow()));
+        _time.Advance(TimeSpan.FromSeconds(1));
+    }
+
+    private void Fill(PersistentVolume volume, int sizeMiB) =>
+        File.WriteAllBytes($"{Directories.Ensure(volume, wasUsed: false)}/data", new byte[sizeMiB << 20]);
+
+    private static PersistentVolume VolumeOf(string team, string claim, params (string Key, string Value)[] marks)
+    {
         var annotations = marks.ToImmutableDictionary(mark => mark.Key, mark => mark.Value);
         var owner = new ObjectReference { Namespace = team, Name = claim };
-        var volume = new PersistentVolume
+        return new PersistentVolume
         {
             Metadata = new() { Name = claim, Uid = $"uid-of-{claim}", Annotations = annotations },
             Spec = new() { Csi = new("local", claim), ClaimRef = owner },
         };
-        File.WriteAllBytes($"{Directories.Ensure(volume, wasUsed: false)}/data", new byte[1 << 20]);
-        Assert.True(Directories.Remove(volume, _time.GetUtcNow()));
-        _time.Advance(TimeSpan.FromSeconds(1));
     }
 }
