@@ -31,7 +31,9 @@ internal sealed class HoldController(ControllerContext context, DateTimeOffset s
 
         // The previous leader may have stopped while it released them.
         var hasLeftovers = IsHeld || _pods.Cache.All().Any(pod => pod.Content.Span.IndexOf(Gate) >= 0)
-            || _policies.Cache.All().Any(policy => policy.Name == ClusterHold.PolicyName);
+            || _policies.Cache.All().Any(policy => policy.Name == ClusterHold.PolicyName)
+            || _maps.Cache.InNamespace(ClusterHold.Key.Namespace!)
+                .Any(map => map.Name.StartsWith(SuspendedPods.RecordPrefix, StringComparison.Ordinal));
         if (hasLeftovers) tasks.Run(Name, stopping => RunUntilReleasedAsync(tasks, stopping));
         await Task.Delay(Timeout.InfiniteTimeSpan, stop);
     }

@@ -21,11 +21,10 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
     /// <summary>In the hold's data: the first Jobs that could not be suspended, one a line with its error.</summary>
     public const string RejectedJobsKey = "rejected-jobs";
 
-    /// <summary>In the hold's data: the deleted pods that nothing recreates, as NAMESPACE/NAME, one a line.</summary>
-    public const string DeletedPodsKey = "deleted-pods";
+    // The list must fit into a ConfigMap.
+    private const int RejectedJobCountMax = 10;
 
-    // The lists must fit into a ConfigMap.
-    private const int RejectedJobCountMax = 10, DeletedPodCountMax = 1000;
+    private readonly SuspendedPods _suspended = new(client, stop);
 
     /// <summary>Gets the name of an object whose write was rejected, which does not delay the others.</summary>
     public required Action<string, Exception> OnError { get; init; }
@@ -48,6 +47,7 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
         await DeleteOrphanedPodsAsync(pods);
         if (hold.At("data", ClusterHold.SinceKey) is null) await PrepareAsync(pods);
         else await StartDatabasesAsync(pods);
+        await RecreatePodsAsync();
         return false;
     }
 
@@ -58,19 +58,27 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
     {
         var nodes = (await client.ListAsync<Node>(ListQuery.All, stop)).Select(node => node.Metadata.Name).ToHashSet();
         var orphans = pods.FindAll(pod => pod.IsBound && !pod.IsFinished && !nodes.Contains(pod.Spec.NodeName!));
-        await TryAsync(ClusterHold.Key.Name, () => RecordBarePodsAsync(orphans));
-        foreach (var pod in orphans) await TryAsync(pod.Metadata.Name, () => DeleteAsync(pod));
+        foreach (var pod in orphans) await TryAsync(pod.Metadata.Name, () => StopAsync(pod));
     }
 
-    // Called before the deletion, so that a change of leader loses no name.
-    private async Task RecordBarePodsAsync(List<Pod> doomed)
+    private async Task StopAsync(Pod pod)
     {
-        var names = doomed.FindAll(pod => pod.Metadata.ControllerRef is null)
-            .ConvertAll(pod => $"{pod.Metadata.Namespace}/{pod.Metadata.Name}");
-        if (names.Count == 0) return;
-        var hold = (await client.GetAsync(ClusterHold.Key, stop)).ToDocument();
-        var known = hold.Text("data", DeletedPodsKey).Split('\n', StringSplitOptions.RemoveEmptyEntries);
-        await SetAsync(ClusterHold.Key, DeletedPodsKey, string.Join('\n', known.Union(names).Take(DeletedPodCountMax)));
+        if (pod.Metadata.ControllerRef is null && !pod.Metadata.IsBeingDeleted) await _suspended.SaveAsync(pod);
+        await DeleteAsync(pod);
+    }
+
+    /// <returns>Whether all saved pods exist again. An admission webhook can reject one until the hold ends.</returns>
+    private async Task<bool> RecreatePodsAsync()
+    {
+        var isDone = true;
+        foreach (var record in await _suspended.ListRecordsAsync())
+        {
+            var isRecreated = false;
+            await TryAsync(record.Metadata.Name, async () => isRecreated = await _suspended.TryRecreateAsync(record));
+            isDone &= isRecreated;
+        }
+
+        return isDone;
     }
 
     private Task DeleteAsync(Pod pod) =>
@@ -127,9 +135,7 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
         // No gate can be added to a pod. Their replacements get it. A node that returns would repeat a task that has
         // finished since the backup.
         var startable = pods.Where(pod => !pod.IsBound || pod.Spec.RestartPolicy is "Never" or "OnFailure");
-        var doomed = startable.Where(pod => !pod.IsFinished && !IsGated(pod)).ToList();
-        await RecordBarePodsAsync(doomed);
-        foreach (var pod in doomed) await DeleteAsync(pod);
+        foreach (var pod in startable.Where(pod => !pod.IsFinished && !IsGated(pod))) await StopAsync(pod);
         if ((await client.GetSettingsAsync(stop)).FloatingAddress is { } address)
         {
             await SetAsync(ClusterHold.Key, ClusterSettings.FloatingAddressKey, address);
@@ -221,7 +227,7 @@ internal sealed class HoldSteps(IResourceClient client, TimeProvider time, Cance
 
     private async Task<bool> ReleaseAsync(List<Pod> pods)
     {
-        var isDone = true;
+        var isDone = await RecreatePodsAsync();
         var policies = await client.ListAsync<NetworkPolicyView>(ListQuery.All, stop);
         foreach (var policy in policies.Where(policy => policy.Metadata.Name == ClusterHold.PolicyName))
         {

@@ -57,10 +57,10 @@ internal sealed class ResumeCommand(Cluster cluster, Terminal terminal, Cancella
             if (!hold.TryGetTime(out var since, "data", ClusterHold.SinceKey)) throw NotPrepared(hold);
             if (!isForced) await RequireOriginalOffAsync(hold, since, isPoweredOff);
             await ResumeAsync(keepsSchedules);
-            if (hold.TextOrNull("data", HoldSteps.DeletedPodsKey) is { } pods)
+            if (await new SuspendedPods(cluster.Client, stop).FindWaitingAsync() is [_, ..] pods)
             {
-                terminal.Out.WriteLine("These pods were deleted, and no controller recreates them: "
-                    + $"{pods.Replace("\n", ", ")}. Create those again that you still need");
+                terminal.Out.WriteLine("These pods have no controller and wait, because the original may have run "
+                    + $"them: {string.Join(", ", pods)}. Delete each, or start it with: {SuspendedPods.StartCommand}");
             }
         }
         else if (!keepsSchedules)

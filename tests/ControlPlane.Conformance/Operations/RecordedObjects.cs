@@ -23,9 +23,10 @@ internal sealed class RecordedObjects
     ];
 
     private static readonly Regex ChangesOfSuspension = new(
-        @"^Job \S+ \.(metadata\.(generation|managedFields)|spec\.suspend|status\.(?!succeeded|completedIndexes))");
+        @"^Job \S+ \.(metadata\.(generation|managedFields)|spec\.suspend|status\.(?!succeeded|completedIndexes))"
+        + @"|^Pod \S+ \.(metadata\.(uid|creationTimestamp|generation|managedFields)|spec\.nodeName|status)");
 
-    // A restore deletes the pods that have no node, and the hold gates their replacements.
+    // A restore deletes a controller's pods that have no node, and the hold gates their replacements.
     private static readonly Regex PodCounts = new(
         @"^(ResourceQuota|\w*Set|Deployment|ReplicationController|PodDisruptionBudget) "
         + @"\S+ \.(status|metadata\.managedFields)");
@@ -73,14 +74,21 @@ internal sealed class RecordedObjects
             {
                 var metadata = recorded.Metadata();
                 var key = new ResourceKey(resource, metadata.TextOrNull("namespace"), metadata.Text("name"));
-                var item = await client.FindAsync(key, stop);
+                var isStopped = IsRestored && kind.Kind == "Pod" && MayStartAgain(recorded);
+                var isReplaced = isStopped && recorded.Items("metadata", "ownerReferences")
+                    .Any(owner => owner["controller"]?.GetValue<bool>() == true);
+
+                // A pod without a controller is absent for a moment, while the hold creates it again.
+                var item = await Eventually.BecomesAsync(
+                    () => client.FindAsync(key, stop), found => found is not null || !isStopped || isReplaced);
                 if (item is not null) served.Add(item);
-                if (IsRestored && kind.Kind == "Pod" && MayStartAgain(recorded)) continue;
+                if (isReplaced) continue;
                 var isSuspended = item?.ToDocument().At("metadata", "labels", RestoredWork.SuspendedLabel) is not null;
                 unexpected.AddRange(Compare($"{kind.Kind} {key.Namespace}/{key.Name} ", recorded, item?.ToDocument())
                     .Where(change => !(isSuspended && ChangesOfSuspension.IsMatch(change.Path)))
                     .Where(change => !(IsRestored && PodCounts.IsMatch(change.Path)))
                     .Where(change => !(isSuspended && IsDroppedEmptyValue(change)))
+                    .Where(change => !(isSuspended && IsAddedTokenVolume(change)))
                     .Where(change => !ExpectedChanges.Any(expected => expected.IsMatch(change.Path)))
                     .Select(change => $"{change.Path}: {Show(change.Recorded)} is now {Show(change.Served)}"));
             }
@@ -95,6 +103,10 @@ internal sealed class RecordedObjects
     // The first releases stored them, and any write removes them.
     private static bool IsDroppedEmptyValue(Change change) =>
         change.Served is null && change.Recorded?.ToJsonString() is "{}" or "[]" or "\"\"" or "false";
+
+    // Admission now declares the token that the agent gives to the pods of early releases.
+    private static bool IsAddedTokenVolume(Change change) =>
+        change.Recorded is null && change.Served.Text("name").StartsWith("kube-api-access-", StringComparison.Ordinal);
 
     private static bool MayStartAgain(JsonObject pod) => pod.Text("status", "phase") is not ("Succeeded" or "Failed")
         && (pod.Text("spec", "nodeName") == "" || pod.Text("spec", "restartPolicy") != "Always");

@@ -46,12 +46,8 @@ public sealed class HoldTests
     [Fact]
     public async Task A_held_cluster_starts_only_the_pods_that_a_database_owns_until_it_is_resumed()
     {
-        CreatePod("worker", spec: ", nodeName: lost");
-        CreatePod("pending");
         Restore();
         Assert.False(await StepAsync());
-        Assert.Empty(_api.All<Pod>());
-        Assert.Equal("ns/worker\nns/pending", HoldValue(HoldSteps.DeletedPodsKey));
         Assert.Null((await _api.GetSettingsAsync(Stop)).FloatingAddress);
 
         var server = Create(
@@ -70,6 +66,33 @@ public sealed class HoldTests
         Assert.True(await StepAsync());
         Assert.Equal("a-postgres-0 a-postgres-b-0 a-postgres-c-0 worker", Ungated);
         Assert.Empty(_api.All<NetworkPolicyView>());
+    }
+
+    [Fact]
+    public async Task A_pod_without_a_controller_is_kept_and_waits_for_a_person()
+    {
+        Create(Node.Resource, "metadata: {name: a}");
+        CreatePod("lost", spec: ", nodeName: gone");
+        CreatePod("pending");
+        CreatePod("task", spec: ", nodeName: a, restartPolicy: Never");
+        var suspended = new SuspendedPods(_api, Stop);
+
+        // An earlier leader stopped between the deletion and the creation.
+        var interrupted = CreatePod("interrupted");
+        await suspended.SaveAsync(interrupted.As<Pod>());
+        _api.Delete(interrupted.Key);
+        Restore();
+        await StepAsync();
+        _api.Patch(ClusterHold.Key, TestPipeline.Parse("data: {scope: null}"));
+        Assert.True(await StepAsync());
+
+        Assert.Empty(await suspended.ListRecordsAsync());
+        Assert.Equal("ns/interrupted ns/lost ns/pending ns/task", string.Join(' ', await suspended.FindWaitingAsync()));
+        var task = _api.Find<Pod>("ns", "task")!;
+        Assert.Equal(SuspendedPods.Mark, Assert.Single(task.Spec.SchedulingGates).Name);
+        Assert.Equal(("Never", "a"), (task.Spec.RestartPolicy, task.Metadata.Annotations![SuspendedPods.Mark]));
+        _api.Patch(interrupted.Key, TestPipeline.Parse("spec: {schedulingGates: null}"));
+        Assert.Equal("interrupted", Ungated);
     }
 
     [Theory]
@@ -161,7 +184,7 @@ public sealed class HoldTests
         Assert.Contains("still deleting pods", await RejectionOfAsync(agent.CreateAsync<Node>(null, newcomer, Stop)));
         await StepAsync();
         await agent.CreateAsync<Node>(null, newcomer, Stop);
-        Assert.Empty(_api.All<Pod>());
+        Assert.False(Assert.Single(_api.All<Pod>()).IsBound);
 
         static string NodeOf(string id) => $"metadata: {{name: a, annotations: {{{Node.AgentAnnotation}: {id}}}}}";
     }
