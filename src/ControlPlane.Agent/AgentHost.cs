@@ -196,8 +196,14 @@ public sealed class AgentHost : IAsyncDisposable
     {
         var time = _options.Time;
         var logs = new LogHandler(_runner, _parts.Runtime, _parts.History, time);
-        var transfers = _parts.Volumes is { } volumes
-            ? new VolumeTransfers(volumes, _parts.Results!, _options.Client, time) : null;
+        VolumeTransfers? transfers = null;
+        if (_parts is { Volumes: { } volumes, Runtime: IHostRuntime runtime })
+        {
+            StagingArea.CleanUp(volumes.Root);
+            var writers = new VolumeWriters(_runner, runtime, time);
+            transfers = new VolumeTransfers(volumes, _parts.Results!, writers, _options.Client, time);
+        }
+
         var sessions = new SessionHandler(_runner, (_parts.Runtime as IHostRuntime)?.Access, time, transfers);
         List<string> nodes = [.. _parts.Nodes.Select(node => node.Name)];
         return new(CreateStreamSettings(_options), nodes, logs, sessions, _parts.Meter, _nodeStatus.SetGracePeriod);

@@ -13,7 +13,12 @@ internal static class DiskUsage
     public static long Of(string directory) =>
         Sum(FileSyscalls.Open(directory, FileSyscalls.DirectoryOnly), depth: 0, BytesOf);
 
-    /// <summary>Like <see cref="Of"/>, but counts the directory entries.</summary>
+    /// <summary>Returns the allocated bytes of an entry of an open directory, with all below it.</summary>
+    public static long Of(int parent, string name) => FileSyscalls.StatusOf(parent, name) is not { } status ? 0
+        : BytesOf(status)
+            + Sum(FileSyscalls.OpenAt(parent, name, FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow), 1, BytesOf);
+
+    /// <summary>Like <see cref="Of(string)"/>, but counts the directory entries.</summary>
     public static long EntriesOf(string directory) =>
         Sum(FileSyscalls.Open(directory, FileSyscalls.DirectoryOnly), depth: 0, _ => 1);
 

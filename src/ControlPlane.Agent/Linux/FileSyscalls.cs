@@ -76,12 +76,19 @@ internal static unsafe partial class FileSyscalls
     /// Returns the status of a directory entry without following symlinks, or null if it does not exist.
     /// </summary>
     /// <param name="name">Empty for the descriptor itself.</param>
-    public static FileStatus? StatusOf(int directory, string name)
+    public static FileStatus? StatusOf(int directory, string name) => StatusOf(directory, name, out _);
+
+    /// <summary>Also returns the ctime.</summary>
+    public static FileStatus? StatusOf(int directory, string name, out DateTimeOffset changedAt)
     {
+        changedAt = default;
         const int basicFields = 0x7ff, emptyPath = 0x1000, sizeBytes = 256, blockBytes = 512, mountRoot = 0x2000;
         const int birthTime = 0x800;
         var status = stackalloc byte[sizeBytes];
         if (Statx(directory, Name(name), AtNoFollow | emptyPath, basicFields | birthTime, status) != 0) return null;
+        const long secondsMax = 1L << 37;
+        changedAt = DateTimeOffset.FromUnixTimeSeconds(Math.Clamp(*(long*)(status + 96), 0, secondsMax))
+            .AddTicks(*(int*)(status + 104) / TimeSpan.NanosecondsPerTick);
         return new(*(ushort*)(status + 28) & 0xf000, *(long*)(status + 48) * blockBytes, *(uint*)(status + 16),
             (*(long*)(status + 8) & mountRoot) != 0)
         {

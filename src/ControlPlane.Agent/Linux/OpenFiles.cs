@@ -42,6 +42,16 @@ internal static partial class OpenFiles
         return Marshal.GetLastPInvokeError() == errPastEnd ? null : throw Failure("find a file's holes");
     }
 
+    /// <summary>
+    /// Writes a file's dirty pages to the disk. That write-protects them in every mapping, so the next write through
+    /// <c>mmap</c> faults, and sets the file's times.
+    /// </summary>
+    public static void WriteBack(SafeHandle file)
+    {
+        const uint waitWriteAndWait = 7;
+        if (SyncFileRange(file, 0, 0, waitWriteAndWait) != 0) throw Failure("write back a file");
+    }
+
     /// <summary>Fills a buffer from an offset, with zeros past the end of the file.</summary>
     public static void ReadPadded(SafeFileHandle file, Span<byte> buffer, long offset)
     {
@@ -96,6 +106,9 @@ internal static partial class OpenFiles
 
     [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
     private static partial int SetLock(SafeHandle file, int command, ref LockedRange range);
+
+    [LibraryImport("libc", EntryPoint = "sync_file_range", SetLastError = true)]
+    private static partial int SyncFileRange(SafeHandle file, long offset, long length, uint flags);
 
     // struct flock.
     [StructLayout(LayoutKind.Sequential)]

@@ -23,7 +23,7 @@ internal sealed class DirectoryDatabases(
         var snapshot = new SqliteSnapshot(directory, name, staging, onProgress);
         var statuses = snapshot.ReadStatuses();
         var sizeBytes = snapshot.Names.Sum(file => FileSyscalls.StatusOf(directory, file)?.AllocatedBytes ?? 0);
-        var hasRoom = sizeBytes < StagingBytesMax();
+        var hasRoom = sizeBytes < StagingBytesMax(staging);
         if (!hasRoom || _snapshotByName.Values.Distinct().Count() == OpenSnapshotsMax)
         {
             _unstaged.Add((name, snapshot, statuses));
@@ -60,9 +60,9 @@ internal sealed class DirectoryDatabases(
     }
 
     // A snapshot must not cause DiskPressure, which starts at 10% free. A node that has it anyway still gets backups.
-    private long StagingBytesMax()
+    public static long StagingBytesMax(string directory)
     {
-        var disk = new DriveInfo(staging);
+        var disk = new DriveInfo(directory);
         var freeBytes = disk.AvailableFreeSpace;
         var spareBytes = freeBytes - disk.TotalSize / 10;
         return (spareBytes > 0 ? spareBytes : freeBytes) / 2;

@@ -59,7 +59,32 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
         if (status is not { Type: FileStatus.RegularType, SizeBytes: > 0 and var size }) return false;
         if (size % PageBytesMin != 0) return false;
         using var file = StagedFile.OpenRegular(parent, name);
-        return file is not null && HeaderOf(file).AsSpan().StartsWith("SQLite format 3\0"u8);
+        return file is not null && HasSignature(file);
+    }
+
+    public static bool HasSignature(SafeFileHandle file) => HeaderOf(file).AsSpan().StartsWith("SQLite format 3\0"u8);
+
+    /// <summary>With journal_mode MEMORY or OFF, only the writer's lock shows uncommitted pages.</summary>
+    public static bool IsWrittenWithoutJournal(int parent, string name)
+    {
+        using var file = StagedFile.OpenRegular(parent, name);
+        return file is not null && OpenFiles.IsWriteLocked(file, SharedOffset, SharedLength)
+            && HeaderOf(file)[WriteVersionOffset] != WalVersion
+            && FileSyscalls.StatusOf(parent, name + "-journal") is null;
+    }
+
+    /// <summary>Keeps checkpoints from writing to a database in WAL mode. No write waits for that.</summary>
+    /// <returns>The files whose disposal releases the locks, or null if it is no such database or is busy.</returns>
+    public static SafeFileHandle[]? TryBlockCheckpoints(int parent, string name)
+    {
+        if (!IsDatabase(parent, name) || StagedFile.OpenRegular(parent, name) is not { } database) return null;
+        var isWal = HeaderOf(database)[WriteVersionOffset] == WalVersion;
+        var isShared = isWal && TryLock(database, SharedOffset, SharedLength, () => { });
+        var index = isShared ? StagedFile.OpenRegular(parent, name + IndexSuffix) : null;
+        if (index is not null && TryLock(index, ReadLocksOffset, 1, () => { })) return [database, index];
+        index?.Dispose();
+        database.Dispose();
+        return null;
     }
 
     /// <summary>Returns a value that changes with each write to the database or a journal.</summary>
@@ -167,14 +192,16 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
         return isWhole;
     }
 
+    private bool TryLock(SafeFileHandle file, long offset, long length) => TryLock(file, offset, length, onProgress);
+
     // Like SQLite, it polls: a blocking call could be neither canceled nor bounded.
-    private bool TryLock(SafeFileHandle file, long offset, long length)
+    private static bool TryLock(SafeFileHandle file, long offset, long length, Action onWait)
     {
-        var started = _time.GetTimestamp();
+        var started = TimeProvider.System.GetTimestamp();
         while (!OpenFiles.TryLockShared(file, offset, length))
         {
-            onProgress();
-            if (_time.GetElapsedTime(started) > LockTimeout) return false;
+            onWait();
+            if (TimeProvider.System.GetElapsedTime(started) > LockTimeout) return false;
             Thread.Sleep(1);
         }
 

@@ -8,7 +8,7 @@ internal sealed class StagedFile : IDisposable
 {
     private const int ChunkBytes = 64 << 10;
 
-    private StagedFile(SafeFileHandle original, SafeFileHandle copy)
+    public StagedFile(SafeFileHandle original, SafeFileHandle copy)
     {
         Original = original;
         Copy = copy;
@@ -18,6 +18,9 @@ internal sealed class StagedFile : IDisposable
     public SafeFileHandle Original { get; }
 
     public SafeFileHandle Copy { get; }
+
+    /// <summary>Whether an update has changed a byte that the copy already had.</summary>
+    public bool IsRewritten { get; private set; }
 
     /// <summary>Opens a directory's entry for reading, or returns null unless it is a regular file.</summary>
     public static SafeFileHandle? OpenRegular(int parent, string name)
@@ -53,13 +56,14 @@ internal sealed class StagedFile : IDisposable
     /// <summary>Makes the copy equal to the original. It writes only what differs, and reads no common hole.</summary>
     /// <param name="mayContinue">Asked before each chunk. It may throw to cancel.</param>
     /// <returns>False if <paramref name="mayContinue"/> has ended it early.</returns>
-    public bool TryUpdate(Func<bool> mayContinue)
+    public bool TryUpdate(Func<bool> mayContinue, bool onlyAppends = false)
     {
+        var earlierBytes = RandomAccess.GetLength(Copy);
         var sizeBytes = RandomAccess.GetLength(Original);
         RandomAccess.SetLength(Copy, sizeBytes);
         var wanted = new byte[ChunkBytes];
         var present = new byte[ChunkBytes];
-        var offset = 0L;
+        var offset = onlyAppends ? earlierBytes : 0;
         while (offset < sizeBytes && NextData(offset) is var (start, end) && start < sizeBytes)
         {
             for (offset = start; offset < Math.Min(end, sizeBytes); offset += ChunkBytes)
@@ -69,7 +73,10 @@ internal sealed class StagedFile : IDisposable
                 var chunk = wanted.AsSpan(0, length);
                 OpenFiles.ReadPadded(Original, chunk, offset);
                 OpenFiles.ReadPadded(Copy, present.AsSpan(0, length), offset);
-                if (!chunk.SequenceEqual(present.AsSpan(0, length))) RandomAccess.Write(Copy, chunk, offset);
+                var sameBytes = chunk.CommonPrefixLength(present.AsSpan(0, length));
+                if (sameBytes == length) continue;
+                IsRewritten |= offset + sameBytes < earlierBytes;
+                RandomAccess.Write(Copy, chunk, offset);
             }
         }
 

@@ -95,27 +95,17 @@ internal sealed class VolumeArchiver
         return directory;
     }
 
-    /// <param name="copy">Has the content of a regular file, if that is not to be read from the descriptor.</param>
-    /// <param name="parent">The initial state of the entry's directory.</param>
-    private void Add(
-        int descriptor, string path, int depth, SafeFileHandle? copy = null, InitialDirectory? parent = null)
+    public static void RequireShortPath(string path, int depth)
     {
-        using var owned = Own(descriptor, path);
-        _onRead(0);
-        if (depth > DepthMax || path.Length > PathBytesMax)
-        {
-            throw new IOException($"{path[..100]}… exceeds {DepthMax} levels or {PathBytesMax} bytes; shorten it");
-        }
+        if (depth <= DepthMax && path.Length <= PathBytesMax) return;
+        throw new IOException($"{path[..100]}… exceeds {DepthMax} levels or {PathBytesMax} bytes; shorten it");
+    }
 
-        if (FileSyscalls.StatusOf(descriptor, "") is not { } status
-            || FileSyscalls.OwnerOf(descriptor) is not var (user, group, mode))
-        {
-            throw new IOException($"cannot read the status of {path}; check the node's disk");
-        }
-
-        if (status.IsMountPoint && depth > 0) return;
-        _missed?.OnArchived(status);
-        var entry = new LayerEntry(LayerEntryKind.File, path)
+    /// <summary>Returns the header of an empty file with an inode's owner, mode and time.</summary>
+    public static LayerEntry HeaderOf(int descriptor, string path, FileStatus status)
+    {
+        var (user, group, mode) = FileSyscalls.OwnerOf(descriptor) ?? throw Unreadable(path);
+        return new LayerEntry(LayerEntryKind.File, path)
         {
             Mode = mode & 0xfff,
             User = user,
@@ -123,6 +113,29 @@ internal sealed class VolumeArchiver
             Seconds = status.Modified.Seconds,
             Nanoseconds = status.Modified.Nanoseconds,
         };
+    }
+
+    public static LayerEntry WithHoles(LayerEntry entry, List<SparseSegment> segments)
+    {
+        var isSparse = segments.Sum(segment => segment.Length) < entry.SizeBytes;
+        return isSparse ? entry with { Segments = [.. segments, new(entry.SizeBytes, 0)] } : entry;
+    }
+
+    private static IOException Unreadable(string path) =>
+        new($"cannot read the status of {path}; check the node's disk");
+
+    /// <param name="copy">Has the content of a regular file, if that is not to be read from the descriptor.</param>
+    /// <param name="parent">The initial state of the entry's directory.</param>
+    private void Add(
+        int descriptor, string path, int depth, SafeFileHandle? copy = null, InitialDirectory? parent = null)
+    {
+        using var owned = Own(descriptor, path);
+        _onRead(0);
+        RequireShortPath(path, depth);
+        var status = FileSyscalls.StatusOf(descriptor, "") ?? throw Unreadable(path);
+        if (status.IsMountPoint && depth > 0) return;
+        _missed?.OnArchived(status);
+        var entry = HeaderOf(descriptor, path, status);
 
         // Includes the size and time, because the inode of a deleted file can be reused during the walk.
         var identity = status with { AllocatedBytes = 0 };
@@ -153,7 +166,7 @@ internal sealed class VolumeArchiver
 
     private void AddDirectory(int descriptor, LayerEntry entry, int depth, InitialDirectory? initial)
     {
-        using var directory = Reopen(descriptor, ref entry);
+        using var directory = Reopen(descriptor, ref entry, _buffer);
         Begin(entry);
         if (depth > 0) AddEntries(descriptor, entry.Name, depth, initial);
     }
@@ -219,13 +232,12 @@ internal sealed class VolumeArchiver
 
     private void AddFile(int descriptor, LayerEntry entry, FileStatus before, SafeFileHandle? copy)
     {
-        using var original = Reopen(descriptor, ref entry);
+        using var original = Reopen(descriptor, ref entry, _buffer);
         var file = copy ?? original;
         var segments = SegmentsOf(file, entry);
-        var isSparse = segments.Sum(segment => segment.Length) < entry.SizeBytes;
-        Begin(isSparse ? entry with { Segments = [.. segments, new(entry.SizeBytes, 0)] } : entry);
+        Begin(WithHoles(entry, segments));
         using var second = _missed is null || copy is not null ? null : _digest.Clone();
-        Read(file, segments, _digest, _archive, _onRead);
+        Read(file, segments, _digest, _archive, _onRead, _buffer);
         if (second is null || FileSyscalls.StatusOf(descriptor, "") is not { } after) return;
         if ((after.SizeBytes, after.Modified) == (before.SizeBytes, before.Modified)) return;
         if (after.SizeBytes < before.SizeBytes)
@@ -235,18 +247,18 @@ internal sealed class VolumeArchiver
         }
 
         // If the same bytes are read again, the file was only appended to, and the archive has an earlier state.
-        Read(file, SegmentsOf(file, entry), second, Stream.Null, _ => _onRead(0));
+        Read(file, SegmentsOf(file, entry), second, Stream.Null, _ => _onRead(0), _buffer);
         if (!second.GetCurrentHash().SequenceEqual(_digest.GetCurrentHash())) _missed!.Add(entry.Name, "changed");
     }
 
-    private void Read(
-        SafeFileHandle file, List<SparseSegment> segments, IncrementalHash digest, Stream output, Action<int> onRead)
+    public static void Read(SafeFileHandle file, List<SparseSegment> segments, IncrementalHash digest, Stream output,
+        Action<int> onRead, byte[] buffer)
     {
         foreach (var (start, length) in segments)
         {
-            for (var offset = start; offset < start + length; offset += _buffer.Length)
+            for (var offset = start; offset < start + length; offset += buffer.Length)
             {
-                var chunk = _buffer.AsSpan(0, (int)Math.Min(_buffer.Length, start + length - offset));
+                var chunk = buffer.AsSpan(0, (int)Math.Min(buffer.Length, start + length - offset));
 
                 // The header has promised the size, so pad a file that has shrunk since, as tar does.
                 OpenFiles.ReadPadded(file, chunk, offset);
@@ -258,7 +270,7 @@ internal sealed class VolumeArchiver
     }
 
     // Aligned to blocks. The segments of a very fragmented file include its smallest holes, as zeros.
-    private static List<SparseSegment> SegmentsOf(SafeFileHandle file, LayerEntry entry)
+    public static List<SparseSegment> SegmentsOf(SafeFileHandle file, LayerEntry entry)
     {
         var descriptor = (int)file.DangerousGetHandle();
         var sizeBytes = entry.SizeBytes;
@@ -313,12 +325,12 @@ internal sealed class VolumeArchiver
     }
 
     // Opens the same inode for reading, and adds its attributes. Security labels belong to the node.
-    private SafeFileHandle Reopen(int descriptor, ref LayerEntry entry)
+    public static SafeFileHandle Reopen(int descriptor, ref LayerEntry entry, byte[] buffer)
     {
         var file = Own(FileSyscalls.Open($"/proc/self/fd/{descriptor}", Native.OpenReadOnly), entry.Name);
         var attributes = new List<KeyValuePair<string, byte[]>>();
         var sizeBytes = 0;
-        foreach (var attribute in OpenFiles.AttributesOf((int)file.DangerousGetHandle(), _buffer))
+        foreach (var attribute in OpenFiles.AttributesOf((int)file.DangerousGetHandle(), buffer))
         {
             if (attribute.Key.Split('.') is ["user" or "system", ..] or [_, "capability"]) attributes.Add(attribute);
             if ((sizeBytes += attribute.Key.Length + attribute.Value.Length) <= AttributeBytesMax) continue;
@@ -330,7 +342,7 @@ internal sealed class VolumeArchiver
         return file;
     }
 
-    private static SafeFileHandle Own(int descriptor, string path) => descriptor >= 0
+    public static SafeFileHandle Own(int descriptor, string path) => descriptor >= 0
         ? new(descriptor, ownsHandle: true)
         : throw new IOException($"open {path}: {FileSyscalls.ErrorMessage(descriptor)}");
 }

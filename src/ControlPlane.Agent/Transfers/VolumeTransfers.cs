@@ -17,7 +17,8 @@ namespace ControlPlane.Agent.Transfers;
 
 /// <summary>Serves the sessions that copy a local volume from or to this node, or read job results (ADR 144).</summary>
 internal sealed class VolumeTransfers(
-    VolumeDirectories directories, ResultStore results, IResourceClient client, TimeProvider time)
+    VolumeDirectories directories, ResultStore results, VolumeWriters writers, IResourceClient client,
+    TimeProvider time)
 {
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(1);
 
@@ -76,6 +77,7 @@ internal sealed class VolumeTransfers(
                     $"the directory {path} does not exist; start a pod that mounts the claim, or restore a backup"),
                 TransferSocket.Export =>
                     await ExportAsync(session, path, request.VolumeSubPath ?? ".", directories.Root),
+                TransferSocket.ExportMoment => await ExportMomentAsync(session, path, writers.Of(volume)),
                 TransferSocket.Digest => await DigestAsync(session, path),
                 _ => throw new IOException($"unknown operation {request.VolumeOperation}; upgrade the agent"),
             };
@@ -151,6 +153,24 @@ internal sealed class VolumeTransfers(
     {
         using var directory = VolumeArchiver.OpenBelow(volume, subPath);
         var path = $"/proc/self/fd/{directory.DangerousGetHandle()}";
+        return await SendArchiveAsync(session, path,
+            tar => VolumeArchiver.Write(path, tar, session.Advance, root: volume, session.Missed, staging));
+    }
+
+    private async Task<string> ExportMomentAsync(Session session, string volume, IVolumeWriters ownWriters)
+    {
+        using var directory = VolumeArchiver.OpenBelow(volume, ".");
+        return await SendArchiveAsync(session, volume, tar =>
+        {
+            using var staging = new StagingArea(directories.Root);
+            var archiver = new MomentArchiver((int)directory.DangerousGetHandle(), tar, staging, session.Advance);
+            return archiver.Write(ownWriters, session.Missed);
+        });
+    }
+
+    /// <param name="write">Writes a tar archive, and returns its digest.</param>
+    private static async Task<string> SendArchiveAsync(Session session, string path, Func<Stream, string> write)
+    {
         var digest = "";
 
         // The leader chooses the size of an upload's parts from it, before the first one.
@@ -159,7 +179,7 @@ internal sealed class VolumeTransfers(
         await StreamPipe.RunAsync(async output => digest = await OnThreadAsync(() =>
         {
             using var gzip = new GZipStream(output, CompressionLevel.Fastest, leaveOpen: true);
-            return VolumeArchiver.Write(path, gzip, session.Advance, root: volume, session.Missed, staging);
+            return write(gzip);
         }), input => session.Channel.SendArchiveAsync(input, session.Stop));
         return digest;
     }
@@ -171,11 +191,13 @@ internal sealed class VolumeTransfers(
         _imports.GetValueOrDefault(path)?.Abort();
         await Poll.UntilAsync(() => _imports.TryAdd(path, session.Socket), ReportInterval, time, session.Stop);
         var partial = VolumeDirectories.StagingOf(path).Partial;
+        var isAmended = false;
         try
         {
             await StreamPipe.RunAsync(
                 output => session.Channel.ReceiveArchiveAsync(output, session.Stop),
                 input => OnThreadAsync(() => Unpack(input)));
+            if (isAmended) return await OnThreadAsync(() => MomentArchiver.DigestOf(path, session.Advance));
             return await DigestAsync(session, path);
         }
         finally
@@ -202,6 +224,7 @@ internal sealed class VolumeTransfers(
                 using var gzip = new GZipStream(input, CompressionMode.Decompress, leaveOpen: true);
                 writer.Write(new LayerReader(gzip));
                 session.Loss = writer.FirstLoss;
+                isAmended = writer.IsAmended;
                 input.CopyTo(Stream.Null);
                 FileSyscalls.SyncFileSystemOf(partial);
                 session.Stop.ThrowIfCancellationRequested();

@@ -12,6 +12,8 @@ internal sealed class BackupHooks(VolumeOperation operation, string claim)
 
     private readonly HashSet<string> _preparedPodUids = [];
 
+    public bool HasRun => _preparedPodUids.Count > 0;
+
     /// <summary>Returns the directory that the hooks have filled, or null for the whole volume.</summary>
     /// <param name="execute">Gets a pod, a container's name and a script.</param>
     public async Task<string?> RunAsync(Func<Pod, string, string, Task> execute)

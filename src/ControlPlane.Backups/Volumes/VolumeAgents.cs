@@ -32,6 +32,10 @@ internal sealed class VolumeAgents(ApiServerHost api, VolumeOperation operation)
         volume, TransferSocket.Export,
         channel => channel.ReceiveResultAsync(archive, report => operation.Progress = report, Stop), subPath);
 
+    public Task<string> ExportMomentAsync(PersistentVolume volume, Stream archive) => RunAsync(
+        volume, TransferSocket.ExportMoment,
+        channel => channel.ReceiveResultAsync(archive, report => operation.Progress = report, Stop));
+
     public Task<string> ExportAsync(KeptCopy copy, Stream archive) => RunAsync(
         copy.Node, copy.Volume.Id, KeptVolume.Export,
         channel => channel.ReceiveResultAsync(archive, report => operation.Progress = report, Stop));

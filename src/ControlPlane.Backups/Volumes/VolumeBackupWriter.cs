@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
@@ -41,6 +42,7 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
         var subPath = await hooks.RunAsync(
             async (pod, container, script) => hookOutput = await agents.RunHookAsync(pod, container, script));
 
+        var mayPause = !hooks.HasRun && DatabaseClaimName.Parse(_claim) is null && await CanPauseAsync(volume);
         var stored = BackupsIn(await NamespaceAsync());
         var file = stored.FileOf(operation.Time.GetUtcNow(), claim.Metadata.Uid);
         var digest = "";
@@ -65,7 +67,7 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
 
         operation.Reason = operation.Progress.Missed is null ? BackupOutcome.Stored : BackupOutcome.FilesChanged;
         var message = operation.Progress.Missed is not { } missed ? cleanupProblem
-            : $"incomplete: {missed}; pause its writers, or add a backup hook";
+            : $"incomplete: {missed}; add a backup hook, or stop its writers";
         if (lackedMount || await LacksMountAsync())
         {
             message = $"{message}{(message is null ? "" : "; also, ")}this backup is not safe, because the backup "
@@ -85,7 +87,9 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
         // These checks run before the archive ends, so that a failure aborts the upload.
         async Task ExportAsync(Stream plain)
         {
-            await hooks.GuardAsync(async () => digest = await agents.ExportAsync(volume, plain, subPath));
+            await hooks.GuardAsync(async () => digest = mayPause
+                ? await agents.ExportMomentAsync(volume, plain)
+                : await agents.ExportAsync(volume, plain, subPath));
             await RequireAsync(volume);
         }
     }
@@ -95,6 +99,10 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
         var team = await NamespaceAsync();
         return await BackupsIn(team).PruneAsync(_client, team, newest, await LacksMountAsync());
     }
+
+    // Agents do so since the release in which they began to keep volumes.
+    private async Task<bool> CanPauseAsync(PersistentVolume volume) =>
+        await _client.FindAsync<Node>(null, volume.LocalNode!, _stop) is { } node && KeptVolume.IsSupportedBy(node);
 
     private async Task<bool> LacksMountAsync() =>
         (await directories.UpdateAsync(settings.Location, _client, _stop)).LacksMount;

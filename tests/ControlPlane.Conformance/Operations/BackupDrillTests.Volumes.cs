@@ -11,8 +11,7 @@ public sealed partial class BackupDrillTests
         "find worker-*/volumes -mindepth 1 -maxdepth 1 -type d ! -name '.kept-*' -printf '%H '";
 
     // A lease blocks the reader's open call. While it waits for one file, the other is closed and can be leased again,
-    // so both shrink in every attempt of a backup. Their size must not be that of a SQLite database, or they are opened
-    // once more, for the header.
+    // so both shrink whenever a backup reads them. The script runs outside any pod, so it is not paused.
     private const string TruncateWhenOpened = """
         import fcntl, os, signal, sys
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGIO])
@@ -111,6 +110,25 @@ public sealed partial class BackupDrillTests
         async Task<string> KeptAsync(string scope, int column) => (await Eventually.BecomesAsync(
             () => RunAsync($"{guide[0]} {scope} | awk '/kept on worker-1/ {{ print ${column} }}'"),
             found => found != "")).Trim();
+    }
+
+    [SlowFact]
+    public async Task A_backup_of_a_pod_that_writes_two_files_is_of_one_moment()
+    {
+        await StartWithClaimAsync();
+        File.WriteAllText(_scratch["counter.yaml"], Repository.Read("manifests/examples/persistentvolumeclaim.yaml")
+            .Replace("name: writer", "name: counter").Replace("date >> /notes/visits; cat /notes/visits",
+                "cd /notes; head -c 20M /dev/urandom >m; echo counting; while :; do printf . >>a; printf . >>z; done"));
+        await RunAsync("kubectl apply -f counter.yaml");
+        await PrintsAsync("kubectl logs counter", "counting");
+        await RunAsync("controlplane volume backup notes --name busy; controlplane volume restore copy --backup busy");
+        var sizes = await RunAsync("stat -c %s worker-1/volumes/copy-*/[az]");
+        var counts = sizes.Trim().Split().Select(long.Parse).ToList();
+        Assert.InRange(counts[0] - counts[1], 0, 1);
+
+        // The pod runs again.
+        await RunAsync("z=worker-1/volumes/$(kubectl get pvc notes -o jsonpath={.spec.volumeName})/z; "
+            + "size=$(stat -c %s $z); until [ $(stat -c %s $z) -gt $size ]; do sleep 0.1; done");
     }
 
     [SlowFact(IsLongest = true)]
@@ -230,9 +248,9 @@ public sealed partial class BackupDrillTests
         File.WriteAllText(_scratch["truncate.py"], TruncateWhenOpened);
         var writer = Start("python3 truncate.py volume/busy volume/other");
         await writer.WaitForLineAsync("leased");
-        await FailsAsync("controlplane volume backup scratch --name torn", "incomplete: ./busy shrank");
+        await FailsAsync("controlplane volume backup scratch --name torn", "incomplete: ./busy changed");
         writer.KillHard();
-        await PrintsAsync("kubectl get events | grep -c 'VolumeBackupIncomplete.*torn.*busy shrank'", "1");
+        await PrintsAsync("kubectl get events | grep -c 'VolumeBackupIncomplete.*torn.*busy changed'", "1");
         await PrintsAsync("ls backups/volumes/*/scratch | grep -c 'age$'", "2");
         Assert.Contains("the last complete one is",
             await RunAsync("controlplane volume restore scratch --replace --latest 2>&1"));

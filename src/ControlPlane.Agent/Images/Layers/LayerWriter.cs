@@ -1,3 +1,4 @@
+using System.Text;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Images.Layers;
 using Microsoft.Win32.SafeHandles;
@@ -10,6 +11,12 @@ namespace ControlPlane.Agent.Images.Layers;
 /// </summary>
 internal sealed class LayerWriter : IDisposable
 {
+    /// <summary>
+    /// In the archive of a volume, the entry that lists paths to delete, each followed by NUL. The names of the
+    /// volume's own files start with "./".
+    /// </summary>
+    public const string DeletedList = ".controlplane-deleted";
+
     private const string WhiteoutPrefix = ".wh.";
     private const string OpaqueName = ".wh..wh..opq";
     private const int ErrNotPermitted = 1, BlockBytes = 4096;
@@ -46,6 +53,9 @@ internal sealed class LayerWriter : IDisposable
     /// <summary>The most content that a volume's files may have, excluding holes. Null for no limit.</summary>
     public long? CapacityBytes { get; init; }
 
+    /// <summary>Whether the archive has had a <see cref="DeletedList"/>.</summary>
+    public bool IsAmended { get; private set; }
+
     public bool IsOverCapacity => _writtenBytes > CapacityBytes;
 
     /// <summary>The first owner or attribute that was skipped, as a phrase that follows "cannot", or null.</summary>
@@ -58,6 +68,12 @@ internal sealed class LayerWriter : IDisposable
         var directories = new Stack<LayerEntry>();
         while (archive.Next() is { } entry)
         {
+            if (IsVolume && entry.Name == DeletedList)
+            {
+                DeleteListed(archive);
+                continue;
+            }
+
             var path = Clean(entry.Name);
             var (directory, name) = Split(path);
             if (IsVolume && entry.Kind == LayerEntryKind.Directory)
@@ -87,8 +103,10 @@ internal sealed class LayerWriter : IDisposable
         }
 
         // Set directory mtimes last, since creating entries in a directory changes them.
+        var finished = new HashSet<string>();
         while (directories.TryPop(out var entry))
         {
+            if (IsVolume && !finished.Add(entry.Name)) continue;
             using var directory = OpenDirectory(Clean(entry.Name));
             if (directory is null) continue;
             if (IsVolume) ApplyMetadata(directory, ".", entry.Name, entry);
@@ -137,8 +155,7 @@ internal sealed class LayerWriter : IDisposable
             else
             {
                 // The last entry with a name wins. The cached open directory may be among those deleted.
-                RecursiveDelete.Delete((int)parent.DangerousGetHandle(), name);
-                _openName = null;
+                Delete(parent, name);
                 parent = Open(directory);
                 created = Create(parent, name, entry);
             }
@@ -159,6 +176,32 @@ internal sealed class LayerWriter : IDisposable
 
         // A hard link shares the metadata of its target.
         if (entry.Kind != LayerEntryKind.HardLink) ApplyMetadata(parent, name, path, entry);
+    }
+
+    private void DeleteListed(LayerReader archive)
+    {
+        const int pathBytesMax = 4096;
+        IsAmended = true;
+        var rest = "";
+        for (int count; (count = archive.Read(_buffer)) > 0;)
+        {
+            var paths = (rest + Encoding.Latin1.GetString(_buffer, 0, count)).Split('\0');
+            rest = paths[^1];
+            if (rest.Length > pathBytesMax) throw new InvalidDataException($"archive: {DeletedList} is corrupt");
+            foreach (var (directory, name) in paths[..^1].Select(path => Split(Clean(path))))
+            {
+                using var parent = name.Length == 0 ? null : OpenDirectory(directory);
+                if (parent is not null) Delete(parent, name);
+            }
+        }
+    }
+
+    private void Delete(SafeFileHandle parent, string name)
+    {
+        var descriptor = (int)parent.DangerousGetHandle();
+        if (CapacityBytes is not null) _writtenBytes = Math.Max(0, _writtenBytes - DiskUsage.Of(descriptor, name));
+        RecursiveDelete.Delete(descriptor, name);
+        _openName = null;
     }
 
     private void Copy(LayerReader archive, SafeFileHandle file, SparseSegment segment, bool isSparse)

@@ -144,6 +144,7 @@ public sealed class VolumeArchiverTests : IDisposable
     {
         await ShellAsync("mkdir a; head -c 8192 /dev/urandom | tee a/1 >a/2; truncate -s 1G a/2");
         Assert.Equal(Copy(_ => { }, capacityBytes: 16_384), DigestOf("b"));
+        RecursiveDelete.Delete(_scratch["b"]);
         Assert.Contains("exceeds", Assert.Throws<IOException>(() => Copy(_ => { }, capacityBytes: 16_383)).Message);
     }
 
