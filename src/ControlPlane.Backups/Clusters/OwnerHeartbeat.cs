@@ -19,11 +19,12 @@ internal sealed class OwnerHeartbeat(BackupConfiguration configuration, BackupOw
     private const int FileBytesMax = 64;
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan PruneInterval = TimeSpan.FromDays(1);
 
     private readonly StorageWrites _writes = new("the heartbeat", directories, context);
 
-    // The uptime of the last heartbeat, by location.
-    private readonly Dictionary<string, TimeSpan> _writtenAt = [];
+    // The uptime of the last heartbeat, and of the last pruning, by location.
+    private readonly Dictionary<string, TimeSpan> _writtenAt = [], _prunedAt = [];
 
     public string Name => "backup-heartbeat";
 
@@ -44,14 +45,15 @@ internal sealed class OwnerHeartbeat(BackupConfiguration configuration, BackupOw
         return times.Max();
     }
 
-    /// <summary>Also deletes the owner's earlier heartbeats, where the storage allows that.</summary>
+    /// <param name="prunes">Whether to delete the owner's earlier heartbeats, where the storage allows that.</param>
     public static async Task WriteAsync(
-        BackupLocation location, BackupOwner owner, DateTimeOffset now, CancellationToken stop)
+        BackupLocation location, BackupOwner owner, DateTimeOffset now, bool prunes, CancellationToken stop)
     {
         using var storage = location.Open(DirectoryName);
         using var content = new MemoryStream(Encoding.ASCII.GetBytes($"{Timestamps.Format(now)}\n"));
         var name = $"{owner.Id}-{now.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture)}";
         await storage.WriteAsync(name, content, stop);
+        if (!prunes) return;
         var earlier = (await storage.ListNamesAsync(stop)).Where(other => other.Split('-')[0] == owner.Id);
         await storage.DeleteWhereAllowedAsync(earlier.Except([name]), stop);
     }
@@ -85,11 +87,13 @@ internal sealed class OwnerHeartbeat(BackupConfiguration configuration, BackupOw
         var isFresh = _writtenAt.TryGetValue($"{location}", out var last)
             && uptime - last < ClusterHold.HeartbeatInterval;
         if (isFresh) return;
+        var prunes = !_prunedAt.TryGetValue($"{location}", out var pruned) || uptime - pruned >= PruneInterval;
         var isWritten = await _writes.TryAsync(location, async () =>
         {
             var owner = await owners.GetAsync(context.Client, stop);
-            await WriteAsync(location, owner, context.Time.GetUtcNow(), stop);
+            await WriteAsync(location, owner, context.Time.GetUtcNow(), prunes, stop);
         }, stop);
         if (isWritten) _writtenAt[$"{location}"] = uptime;
+        if (isWritten && prunes) _prunedAt[$"{location}"] = uptime;
     }
 }

@@ -224,9 +224,9 @@ public sealed class HoldTests
         var copy = new BackupOwner("copy", ["original"]);
         var time = DateTimeOffset.UnixEpoch;
         Assert.Null(await OwnerHeartbeat.ReadOfAncestorsAsync(location, copy, Stop));
-        await OwnerHeartbeat.WriteAsync(location, new("original", []), time, Stop);
-        await OwnerHeartbeat.WriteAsync(location, new("original", []), time.AddMinutes(1), Stop);
-        await OwnerHeartbeat.WriteAsync(location, new("other", []), time.AddMinutes(2), Stop);
+        await OwnerHeartbeat.WriteAsync(location, new("original", []), time, prunes: false, Stop);
+        await OwnerHeartbeat.WriteAsync(location, new("original", []), time.AddMinutes(1), prunes: true, Stop);
+        await OwnerHeartbeat.WriteAsync(location, new("other", []), time.AddMinutes(2), prunes: true, Stop);
         Assert.Equal(time.AddMinutes(1), await OwnerHeartbeat.ReadOfAncestorsAsync(location, copy, Stop));
         Assert.Equal(2, Directory.GetFiles(scratch[OwnerHeartbeat.DirectoryName]).Length);
 

@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
+using System.Collections.Specialized;
 using System.Net;
 using System.Security.Cryptography;
 using System.Web;
+using ControlPlane.Backups.Clusters;
 using ControlPlane.Backups.Storage;
 using ControlPlane.Harness;
 
@@ -13,6 +15,8 @@ public sealed class S3StorageTests : IAsyncLifetime
 
     private readonly List<string> _names = [];
     private readonly List<int> _partSizes = [];
+    private readonly SortedDictionary<int, int> _sizeByPartNumber = [];
+    private readonly HashSet<string> _keys = [];
     private FaultyS3Proxy _proxy = null!;
     private byte[]? _part;
     private byte[]? _stored;
@@ -58,6 +62,19 @@ public sealed class S3StorageTests : IAsyncLifetime
         await storage.WriteAsync("a", new MemoryStream([1]), Stop);
         Assert.Single(_proxy.Requests);
         Assert.Equal([1], _partSizes);
+    }
+
+    [Fact]
+    public async Task A_heartbeat_is_one_request_that_a_locked_bucket_accepts()
+    {
+        var location = new BackupLocation(
+            "s3://bucket", name => name.Contains("ENDPOINT") ? _proxy.Url.AbsoluteUri : "local");
+        var owner = new BackupOwner("owner", []);
+        await OwnerHeartbeat.WriteAsync(location, owner, DateTimeOffset.UnixEpoch, prunes: false, Stop);
+        await OwnerHeartbeat.WriteAsync(location, owner, DateTimeOffset.UnixEpoch.AddMinutes(5), prunes: false, Stop);
+        Assert.Equal(2, _proxy.Requests.Count);
+        await FailsAsync(
+            OwnerHeartbeat.WriteAsync(location, owner, DateTimeOffset.UnixEpoch, prunes: false, Stop), "ObjectLocked");
     }
 
     [Fact]
@@ -121,10 +138,26 @@ public sealed class S3StorageTests : IAsyncLifetime
         };
     }
 
+    // R2 wants equal parts, and AWS 5 MiB in each but the last. A locked bucket rejects a second write of a key.
+    private HttpResponseMessage? FindRejection(HttpRequestMessage request, NameValueCollection query)
+    {
+        var isCompletion = request.Method == HttpMethod.Post && query["uploadId"] is not null && _part is not null;
+        var isPut = request.Method == HttpMethod.Put && query["uploadId"] is null;
+        if (isCompletion && _sizeByPartNumber.Values.ToList() is [var first, .., var last] sizes)
+        {
+            var isValid = first >= 5 << 20 && last <= first && sizes.SkipLast(1).All(size => size == first);
+            if (!isValid) return FaultyS3Proxy.Error(HttpStatusCode.BadRequest, "InvalidPart");
+        }
+
+        var isOverwrite = (isCompletion || isPut) && !_keys.Add(new Uri(_proxy.Url, request.RequestUri!).AbsolutePath);
+        return isOverwrite ? FaultyS3Proxy.Error(HttpStatusCode.Forbidden, "ObjectLockedByBucketPolicy") : null;
+    }
+
     // A service with one object of one part, whose listing has one name per page.
     private async Task<HttpResponseMessage> RespondAsync(HttpRequestMessage request)
     {
         var query = HttpUtility.ParseQueryString(new Uri(_proxy.Url, request.RequestUri!).Query);
+        if (FindRejection(request, query) is { } rejection) return rejection;
         switch (request.Method.Method)
         {
             case "POST" when query["uploadId"] is null:
@@ -132,6 +165,7 @@ public sealed class S3StorageTests : IAsyncLifetime
             case "PUT":
                 _part = await request.Content!.ReadAsByteArrayAsync(Stop);
                 _partSizes.Add(_part.Length);
+                if (query["partNumber"] is { } number) _sizeByPartNumber[int.Parse(number)] = _part.Length;
                 Assert.Equal(MD5.HashData(_part), request.Content.Headers.ContentMD5);
                 return new() { Headers = { ETag = new($"\"{Convert.ToHexStringLower(MD5.HashData(_part))}\"") } };
             case "POST" when _part is not null:
