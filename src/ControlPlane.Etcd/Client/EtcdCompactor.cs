@@ -14,6 +14,8 @@ namespace ControlPlane.Etcd.Client;
 internal sealed class EtcdCompactor(
     EtcdEndpoints endpoints, KeyLayout layout, EtcdStore store, EtcdStoreOptions options)
 {
+    private static readonly ByteString Unbounded = ByteString.CopyFrom(0);
+
     /// <summary>Runs until canceled.</summary>
     /// <param name="history">The minimum retention. History is kept at most 1.5 times as long.</param>
     public async Task RunAsync(TimeSpan history, CancellationToken cancellationToken)
@@ -43,13 +45,20 @@ internal sealed class EtcdCompactor(
 
     private async Task CompactAsync(Revision floor)
     {
-        if (await store.ProposeAsync(new Compact(floor), CancellationToken.None) is not ProposalOutcome.Committed)
-        {
-            return;
-        }
-
         try
         {
+            if (!options.CompactsSharedEtcd && await IsSharedAsync())
+            {
+                options.Logger.LogWarning("not compacting etcd, which may have other users' keys; pass --history 10m "
+                    + "to compact theirs too, or --history 0s if something else compacts it");
+            }
+            else if (await store.ProposeAsync(new Compact(floor), CancellationToken.None)
+                is not ProposalOutcome.Committed)
+            {
+                return;
+            }
+
+            // The servers compact their mirrors either way.
             var text = ByteString.CopyFromUtf8(floor.ToString());
             await endpoints.Current.Keys.PutAsync(
                 new PutRequest { Key = layout.Compacted, Value = text },
@@ -58,8 +67,24 @@ internal sealed class EtcdCompactor(
         catch (RpcException failed)
         {
             options.Logger.LogWarning(
-                "failed to publish compaction revision {Floor} to the other servers: {Problem}", floor,
-                failed.Status.Detail);
+                "failed to compact etcd to revision {Floor}: {Problem}", floor, failed.Status.Detail);
+        }
+    }
+
+    private async Task<bool> IsSharedAsync() =>
+        await MayHaveKeysAsync(Unbounded, layout.First) || await MayHaveKeysAsync(layout.End, Unbounded);
+
+    private async Task<bool> MayHaveKeysAsync(ByteString first, ByteString end)
+    {
+        try
+        {
+            var request = new RangeRequest { Key = first, RangeEnd = end, CountOnly = true };
+            var deadline = EtcdDeadlines.Deadline(options.RequestTimeout);
+            return (await endpoints.Current.Keys.RangeAsync(request, deadline: deadline)).Count > 0;
+        }
+        catch (RpcException denied) when (denied.StatusCode == StatusCode.PermissionDenied)
+        {
+            return true;
         }
     }
 }

@@ -13,7 +13,7 @@ public sealed record EtcdStoreOptions
     public required IReadOnlyList<Uri> Endpoints { get; init; }
 
     /// <summary>
-    /// The key prefix, shared by the servers of one control plane. No other etcd key is read or written.
+    /// The key prefix, shared by the servers of one control plane. No other etcd value is read or written.
     /// </summary>
     public string Prefix { get; init; } = "/controlplane/";
 
@@ -52,6 +52,9 @@ public sealed record EtcdStoreOptions
     /// after a watch is interrupted. If null, something else must compact etcd, which by default keeps all history.
     /// </summary>
     public TimeSpan? HistoryDuration { get; init; } = TimeSpan.FromMinutes(10);
+
+    /// <summary>Whether to compact an etcd that has other users' keys, which loses their history too.</summary>
+    public bool CompactsSharedEtcd { get; init; }
 
     /// <summary>
     /// Receives occasional messages for the operator, such as an unreachable etcd or an interrupted watch.

@@ -122,6 +122,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
             Logger = log,
             Prefix = settings.Get(ServerFlags.EtcdPrefix),
             HistoryDuration = history > TimeSpan.Zero ? history : null,
+            CompactsSharedEtcd = settings.Has(ServerFlags.History),
         };
     }
 

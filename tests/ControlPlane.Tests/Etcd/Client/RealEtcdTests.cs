@@ -7,6 +7,7 @@ using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
 using Google.Protobuf;
+using Grpc.Net.Client;
 
 namespace ControlPlane.Tests.Etcd.Client;
 
@@ -166,6 +167,33 @@ public sealed class RealEtcdTests : IAsyncLifetime
         var floor = store.Latest.Revision;
         await UntilAsync(store, view => view.CompactionFloor >= floor);
         await UntilAsync(other, view => view.CompactionFloor >= floor);
+    }
+
+    [Theory]
+    [InlineData("/a/", false)]
+    [InlineData("/z/", false)]
+    [InlineData("/z/", true)]
+    public async Task An_etcd_with_other_keys_is_compacted_only_on_request(string otherPrefix, bool isRequested)
+    {
+        var options = new EtcdStoreOptions { Endpoints = [new Uri(_etcd!.Url)], HistoryDuration = null };
+        var put = new Transaction([], [new Operation.Put("k"u8.ToArray(), default, LeaseId.None)], []);
+        await using var other =
+            await EtcdStore.OpenAsync(options with { Prefix = otherPrefix }, CancellationToken.None);
+        await other.ProposeAsync(put, CancellationToken.None);
+        var earlier = other.Latest.Revision;
+
+        var history = TimeSpan.FromMilliseconds(400);
+        await using var store = await EtcdStore.OpenAsync(
+            options with { Name = "s1", HistoryDuration = history, CompactsSharedEtcd = isRequested },
+            CancellationToken.None);
+        await store.ProposeAsync(put, CancellationToken.None);
+        await UntilAsync(store, view => view.CompactionFloor > earlier);
+
+        using var channel = GrpcChannel.ForAddress(_etcd.Url);
+        var request = new RangeRequest { Key = ByteString.CopyFromUtf8("k"), Revision = earlier.Value };
+        var failure = await Xunit.Record.ExceptionAsync(() =>
+            new KV.KVClient(channel).RangeAsync(request, cancellationToken: CancellationToken.None).ResponseAsync);
+        Assert.Equal(isRequested, failure?.Message.Contains("compacted") ?? false);
     }
 
     private Task<EtcdStore> OpenAsync(
