@@ -14,7 +14,7 @@ internal sealed class LoopBrake(Action<ResourceObject, string, bool> report)
     /// <param name="changed">What has changed, or null for the object itself.</param>
     public void OnChange(ObjectName key, ResourceObject? changed)
     {
-        if (_histories.TryGetValue(key, out var history)) history.OnChange(changed?.Key);
+        if (_histories.TryGetValue(key, out var history)) history.OnChange(changed);
     }
 
     /// <summary>Starts a reconcile, or returns how long it must wait.</summary>

@@ -1,8 +1,8 @@
 namespace ControlPlane.Controllers.Runtime;
 
 /// <summary>
-/// The recent writes for one object, which reveal a loop. In a loop, a reconciler creates the same name
-/// again and again, or patches an object again although only that object has changed. Thread-safe.
+/// The recent writes for one object, which reveal a loop. In a loop, a reconciler creates objects to no effect, or
+/// patches an object again and again although only that object has changed. Thread-safe.
 /// </summary>
 internal sealed class WriteHistory
 {
@@ -10,25 +10,25 @@ internal sealed class WriteHistory
     public static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(90);
 
     // Far more than the steps in which a healthy reconciler settles.
-    private const int PatchesMax = 20, CreatesMax = 10;
+    private const int PatchesMax = 20;
 
-    // A sample of the names is enough, because a loop repeats all of them.
-    private const int SampleSize = 16;
+    // Rivals alternate between a few contents.
+    private const int ContentsMax = 16;
 
-    private static readonly TimeSpan CreateWindow = TimeSpan.FromSeconds(30), PatchGapMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PatchGapMax = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan DelayMin = TimeSpan.FromSeconds(1), DelayMax = TimeSpan.FromSeconds(30);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<ResourceKey, int> _createCounts = [];
+    private readonly CreateHistory _creates = new();
     private readonly HashSet<int> _knownContents = [];
     private ResourceKey[] _patchedOthers = [];
     private Triggers _pending, _current;
-    private TimeSpan _windowStart, _repeatedAt, _delay;
+    private TimeSpan _repeatedAt, _delay;
     private int _patchCount;
-    private bool _isRecreating, _hasPatchedOwnSpec;
+    private bool _hasPatchedOwnSpec;
     private long _ownRevision, _seenRevision;
     private int? _content;
-    private ResourceKey _subject;
+    private ReconcileLoop? _loop;
 
     [Flags]
     private enum Triggers
@@ -40,18 +40,24 @@ internal sealed class WriteHistory
     }
 
     /// <summary>The description of the loop for users, or null if there is none.</summary>
-    public string? Loop { get; private set; }
+    public string? Loop => _loop?.Description;
 
     /// <summary>The uptime at which the loop has ended or, without one, the history is obsolete.</summary>
     public TimeSpan ExpiresAt { get; private set; }
 
     /// <param name="changed">Null for the object itself.</param>
-    public void OnChange(ResourceKey? changed)
+    public void OnChange(ResourceObject? changed)
     {
         lock (_lock)
         {
-            if (changed is not { } other) _pending |= Triggers.Itself;
-            else _pending |= _patchedOthers.Contains(other) ? Triggers.PatchedObject : Triggers.OtherObject;
+            if (changed is null)
+            {
+                _pending |= Triggers.Itself;
+                return;
+            }
+
+            _pending |= _patchedOthers.Contains(changed.Key) ? Triggers.PatchedObject : Triggers.OtherObject;
+            _creates.OnChange(changed);
         }
     }
 
@@ -60,9 +66,10 @@ internal sealed class WriteHistory
     {
         lock (_lock)
         {
-            var isSuspect = Loop is not null || _patchCount > 0 || _isRecreating;
+            var isSuspect = Loop is not null || _patchCount > 0 || _creates.IsSuspect;
             if (isSuspect && (IsChangedByUser(item) || now >= ExpiresAt)) Reset();
             if (Loop is not null && _repeatedAt + _delay > now) return _repeatedAt + _delay - now;
+            _creates.Begin();
             _current = _pending;
             _pending = Triggers.None;
             if (_current.HasFlag(Triggers.OtherObject) || now - _repeatedAt > PatchGapMax) _patchCount = 0;
@@ -78,13 +85,14 @@ internal sealed class WriteHistory
             var changes = outcome.Changes;
             _ownRevision = outcome.Writes.GetValueOrDefault(item.Resource.Kind, _ownRevision);
             _hasPatchedOwnSpec |= changes.Contains(new(item.Key, WriteVerb.Patch));
-            if (Loop is null)
+            if (_loop is null)
             {
                 ExpiresAt = now + QuietTime;
-                Loop = CountCreates(changes, now) ?? CountPatches(item.Key, changes, now);
+                _loop = _creates.End(item.Key, changes, now) ?? CountPatches(item.Key, changes, now);
+                if (_loop is null) return false;
             }
+            else if (!_loop.IsRepeatedBy(changes)) return false;
 
-            if (Loop is null || changes.All(change => change.Key != _subject)) return false;
             _delay = TimeSpan.FromTicks(Math.Clamp(_delay.Ticks * 2, DelayMin.Ticks, DelayMax.Ticks));
             _repeatedAt = now;
             ExpiresAt = now + QuietTime;
@@ -92,30 +100,7 @@ internal sealed class WriteHistory
         }
     }
 
-    private string? CountCreates(IReadOnlyList<PlanWrite> changes, TimeSpan now)
-    {
-        if (now - _windowStart > CreateWindow)
-        {
-            _windowStart = now;
-            _createCounts.Clear();
-            _isRecreating = false;
-        }
-
-        foreach (var (key, _) in changes.Where(change => change.Verb == WriteVerb.Create))
-        {
-            var count = _createCounts.GetValueOrDefault(key) + 1;
-            _isRecreating |= count > 1;
-            if (count > 1 || _createCounts.Count < SampleSize) _createCounts[key] = count;
-            if (count < CreatesMax) continue;
-            _subject = key;
-            return $"keeps creating {ObjectLabel.Of(key.Resource, key.Name)}, which fails or is deleted each time; "
-                + "see the events of that object";
-        }
-
-        return null;
-    }
-
-    private string? CountPatches(ResourceKey own, IReadOnlyList<PlanWrite> changes, TimeSpan now)
+    private ReconcileLoop? CountPatches(ResourceKey own, IReadOnlyList<PlanWrite> changes, TimeSpan now)
     {
         var patched = changes.Where(change => change.Verb is WriteVerb.Patch or WriteVerb.PatchStatus)
             .Select(change => change.Key).ToList();
@@ -124,9 +109,10 @@ internal sealed class WriteHistory
         if (repeated < 0) return null;
         _repeatedAt = now;
         if (++_patchCount < PatchesMax) return null;
-        _subject = patched[repeated];
-        return $"keeps changing {ObjectLabel.Of(_subject.Resource, _subject.Name)}; look for a value that differs "
-            + "each time, such as the current time, or for a second controller that writes the same field";
+        var subject = patched[repeated];
+        return ReconcileLoop.Of(subject, $"keeps changing {ObjectLabel.Of(subject.Resource, subject.Name)}; look for a "
+            + "value that differs each time, such as the current time, or for a second controller that writes the same "
+            + "field");
 
         bool IsRepeated(ResourceKey key) =>
             (_current & ~Triggers.Itself) == Triggers.PatchedObject && _patchedOthers.Contains(key);
@@ -140,7 +126,7 @@ internal sealed class WriteHistory
         var previous = _content;
         var content = HashOf(item);
         _content = content;
-        if (_knownContents.Count >= SampleSize) _knownContents.Clear();
+        if (_knownContents.Count >= ContentsMax) _knownContents.Clear();
         var isKnown = !_knownContents.Add(content);
         if (previous is null || content == previous || item.ResourceVersion == _ownRevision) return false;
         var isUndone = isKnown && _hasPatchedOwnSpec;
@@ -158,10 +144,9 @@ internal sealed class WriteHistory
 
     private void Reset()
     {
-        Loop = null;
+        _loop = null;
         _delay = TimeSpan.Zero;
         _patchCount = 0;
-        _isRecreating = false;
-        _createCounts.Clear();
+        _creates.Reset();
     }
 }

@@ -2,7 +2,6 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Ownership;
 using ControlPlane.Controllers.Pods;
@@ -17,9 +16,6 @@ namespace ControlPlane.Controllers.DaemonSets;
 /// </summary>
 internal sealed class DaemonSetSync
 {
-    // Rate-limits the replacement of a pod that keeps failing immediately.
-    private static readonly TimeSpan ReplacementInterval = TimeSpan.FromSeconds(10);
-
     private readonly Plan _plan;
     private readonly DaemonSet _set;
     private readonly World _world;
@@ -100,13 +96,6 @@ internal sealed class DaemonSetSync
 
     private void Replace(Pod failed, string node)
     {
-        var due = Saturating.Add(failed.Metadata.CreationTimestamp, ReplacementInterval);
-        if (due > _world.Now)
-        {
-            _plan.RequeueAfter(due - _world.Now);
-            return;
-        }
-
         _plan.Event(_set, "Warning", "FailedDaemonPod",
             $"Found failed daemon pod {failed.Metadata.Namespace}/{failed.Metadata.Name} on node {node}, will "
                 + "try to kill it");

@@ -12,9 +12,6 @@ namespace ControlPlane.Controllers.ReplicaSets;
 /// <summary>Maintains the replica count of a ReplicaSet or ReplicationController.</summary>
 internal sealed class ReplicaManager(Plan plan, World world)
 {
-    private static readonly Backoff PinnedBackoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5), 0);
-    private static readonly TimeSpan FailureWindow = TimeSpan.FromHours(1);
-
     /// <summary>Plans the pods to create and to delete.</summary>
     /// <returns>The owner's new status.</returns>
     public ReplicaSetStatus Sync<TOwner>(TOwner owner, ReplicaSetSpec spec, ReplicaSetStatus status)
@@ -63,7 +60,6 @@ internal sealed class ReplicaManager(Plan plan, World world)
 
         if (missing == 0) return null;
         if (!world.MayCreate) return new("FailedCreate", world.CreateError ?? "");
-        if (BackOffIfPinned(owner, spec) is { } rejection) return new("FailedCreate", rejection);
         if (active.Count == 0 && CreationLimits.Explain(TOwner.Resource.Kind.Kind, wanted) is { } note)
         {
             plan.Event(owner, "Normal", "PodsHeldBack", note);
@@ -117,22 +113,6 @@ internal sealed class ReplicaManager(Plan plan, World world)
         var copied = spec.Template.Metadata.Annotations?.GetValueOrDefault(ReplicaMove.ReplacesAnnotation);
         var valid = MovingOf(active).Append(copied).ToHashSet();
         return pending.FindAll(pod => !valid.Contains(ReplicaMove.ReplacedBy(pod)));
-    }
-
-    // A pod with spec.nodeName cannot wait for capacity: its node fails it at once. Replacing it without a delay would
-    // flood the cluster with failed pods, and pod GC would then delete other teams' finished ones.
-    private string? BackOffIfPinned(IResource owner, ReplicaSetSpec spec)
-    {
-        if (spec.Template.Spec.NodeName is not { Length: > 0 } node) return null;
-        var attempts = world.OwnedBy<Pod>(owner)
-            .Where(pod => pod.Status.Phase == PodPhase.Failed && pod.Spec.NodeName == node)
-            .Select(pod => pod.Metadata.CreationTimestamp).Where(time => world.Now - time < FailureWindow).ToHashSet();
-        if (attempts.Count < 2) return null;
-        var delay = attempts.Max() + PinnedBackoff.After(attempts.Count - 1, 0) - world.Now;
-        if (delay <= TimeSpan.Zero) return null;
-        plan.RequeueAfter(delay);
-        return $"backing off, because its pods fail on node \"{node}\"; see their status, and use a nodeSelector "
-            + "instead of spec.nodeName so that they can wait for capacity";
     }
 
     // Returns the number of pods awaiting eviction that must be kept until their replacements are available.

@@ -4,9 +4,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Controllers.Runtime;
-using ControlPlane.Controllers.StatefulSets;
 using ControlPlane.Harness;
 using ControlPlane.Health.Objects;
 using ControlPlane.Tests.Controllers.Scheduling;
@@ -16,7 +14,7 @@ namespace ControlPlane.Tests.Controllers.Runtime;
 
 public sealed class LoopBrakeTests
 {
-    private const string JobJson = "{'metadata':{'name':'j'},'spec':{'template':{'spec':{'restartPolicy':'Never',"
+    internal const string JobJson = "{'metadata':{'name':'j'},'spec':{'template':{'spec':{'restartPolicy':'Never',"
         + "'containers':[{'name':'c','image':'i'}]}}}}";
 
     private static readonly ObjectName Key = new("ns", "j");
@@ -34,32 +32,6 @@ public sealed class LoopBrakeTests
             _api.Patch(job.Key, Given.Parse("{'metadata':{'labels':{'fixed':'yes'}}}"));
             await Eventually.UntilAsync(() => ProblemsOf<Job>(job).Count == 0, () => "the loop is still reported");
         });
-    }
-
-    [Fact]
-    public Task Two_controllers_that_fight_over_a_field_are_named()
-    {
-        var job = _api.Create(Job.Resource, Given.Parse(JobJson));
-        _api.Create(ConfigMap.Resource, Given.Parse("{'metadata':{'name':'shared'}}"));
-        return RunAsync(
-            context => [.. ((string[])["a", "b"]).Select(
-                value => new ReconcilerController<Job, Rival>(context, new(value), 1))],
-            () => UntilNamedAsync<Job>(job, "keeps changing configmap/shared"));
-    }
-
-    [Fact]
-    public Task A_StatefulSet_whose_node_rejects_its_pod_is_named()
-    {
-        var set = _api.Create(StatefulSet.Resource, Given.Parse("{'metadata':{'name':'spin'},'spec':{'selector':"
-            + "{'matchLabels':{'a':'b'}},'template':{'metadata':{'labels':{'a':'b'}},'spec':{'nodeName':'n',"
-            + "'containers':[{'name':'c','image':'i'}]}}}}"));
-        return RunAsync(
-            context =>
-            [
-                new ReconcilerController<StatefulSet, StatefulSetReconciler>(context, new(), 1),
-                new ReconcilerController<Pod, RejectingNode>(context, new(), 1),
-            ],
-            () => UntilNamedAsync<StatefulSet>(set, "keeps creating pod/spin-0"));
     }
 
     [Theory]
@@ -85,6 +57,8 @@ public sealed class LoopBrakeTests
     [Theory]
     [InlineData("counts")]
     [InlineData("sweep")]
+    [InlineData("rejections")]
+    [InlineData("failures")]
     [InlineData("rollout")]
     public void Progress_is_never_slowed(string kind)
     {
@@ -92,14 +66,25 @@ public sealed class LoopBrakeTests
         var children = ((string[])["old", "new"])
             .Select(name => _api.Create(ConfigMap.Resource, Given.Parse("{'metadata':{'name':'" + name + "'}}")))
             .ToList();
+        var rejected = PodWith("rejected", "'phase':'Failed','reason':'OutOfcpu'");
+        var succeeded = PodWith("succeeded", "'phase':'Succeeded'");
+        var failed = PodWith("failed", "'phase':'Failed'");
         var brake = new LoopBrake((_, loop, _) => Assert.Fail(loop));
         var times = Simulate(brake, job, turn => kind switch
         {
             "counts" => (children[0], new PlanWrite(job.Key, WriteVerb.PatchStatus)),
-            "sweep" => (children[0], new PlanWrite(new(Pod.Resource, "ns", $"p{turn}"), WriteVerb.Create)),
+            "sweep" => (children[0], CreateOf(turn)),
+            "rejections" => (turn % 2 == 0 ? rejected : succeeded, CreateOf(turn)),
+            "failures" => (failed, CreateOf(turn)),
             _ => (children[turn / 2 % 2], new PlanWrite(children[(turn / 2 + 1) % 2].Key, WriteVerb.Patch)),
         });
         Assert.Equal(12_000, times.Count);
+
+        static PlanWrite CreateOf(int turn) => new(new ResourceKey(Pod.Resource, "ns", $"p{turn}"), WriteVerb.Create);
+
+        ResourceObject PodWith(string name, string status) => _api.Create(Pod.Resource, Given.Parse(
+            "{'metadata':{'name':'" + name + "'},'spec':{'nodeName':'n','containers':[{'name':'c','image':'i'}]},"
+            + "'status':{" + status + "}}"));
     }
 
     [Theory]
@@ -171,35 +156,17 @@ public sealed class LoopBrakeTests
         return [.. cluster.Problems.Where(one => one.What == "is in a reconcile loop").Select(one => one.Reason)];
     }
 
-    private sealed class Stamper : IReconciler<Job>
+    internal sealed class Stamper : IReconciler<Job>
     {
         public static Interest Interest => Interest.For<Job>();
 
         public Plan Reconcile(Job resource, World world)
         {
             if (resource.Metadata.Labels?.ContainsKey("fixed") == true) return new();
-            var condition = new JsonObject { ["type"] = "Seen", ["status"] = "True", ["message"] = $"{world.Now:O}" };
+            var time = $"{DateTimeOffset.UtcNow:O}";
+            var condition = new JsonObject { ["type"] = "Seen", ["status"] = "True", ["message"] = time };
             var status = new JsonObject { ["conditions"] = new JsonArray(condition) };
             return new Plan().Patch(resource, new() { ["status"] = status }, "status");
         }
-    }
-
-    private sealed class Rival(string value) : IReconciler<Job>
-    {
-        public static Interest Interest => Interest.For<Job>().Watches<ConfigMap>(_ => [Key]);
-
-        public Plan Reconcile(Job resource, World world) =>
-            world.Get<ConfigMap>("ns", "shared") is { } map && map.Data?.GetValueOrDefault("color") != value
-                ? new Plan().Patch(map, new() { ["data"] = new JsonObject { ["color"] = value } })
-                : new();
-    }
-
-    private sealed class RejectingNode : IReconciler<Pod>
-    {
-        public static Interest Interest => Interest.For<Pod>();
-
-        public Plan Reconcile(Pod resource, World world) => resource.IsFinished
-            ? new()
-            : new Plan().Patch(resource, Given.Parse("{'status':{'phase':'Failed','reason':'OutOfmemory'}}"), "status");
     }
 }
