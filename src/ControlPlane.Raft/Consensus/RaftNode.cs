@@ -386,6 +386,9 @@ public sealed partial class RaftNode
             case PreVoteRequest:
                 effects.Messages.Add(new PreVoteResponse(Self, message.From, Term, Granted: false));
                 break;
+            default:
+                // No other stale message gets a response.
+                break;
         }
     }
 

@@ -75,7 +75,7 @@ internal static class PeerCodec
                 WriteHeader(ref writer, 44, message, 1);
                 Pack.WriteList(ref writer, stalled.Members, WriteId);
                 break;
-            default:
+            case PeerMessage.HashRequest or PeerMessage.HashResponse or PeerMessage.HashMismatch:
                 WriteComparison(ref writer, message);
                 break;
         }
@@ -94,13 +94,12 @@ internal static class PeerCodec
                 writer.Write(response.Index.Value);
                 writer.Write(response.Hash);
                 break;
-            case PeerMessage.HashMismatch differs:
+            default:
+                var differs = (PeerMessage.HashMismatch)message;
                 WriteHeader(ref writer, 42, message, 2);
                 writer.Write(differs.Index.Value);
                 writer.Write(differs.Hash);
                 break;
-            default:
-                throw new ArgumentOutOfRangeException(nameof(message), message, null);
         }
     }
 

@@ -197,6 +197,7 @@ internal sealed class ReplicaCore
             case ReplicaInput.CaptureImage(var complete):
                 _imageRequests.Add(complete);
                 break;
+            case ReplicaInput.MoveAnnounced or ReplicaInput.MoveResponded:
             default:
                 throw new ArgumentOutOfRangeException(nameof(input), input, null);
         }
@@ -307,6 +308,8 @@ internal sealed class ReplicaCore
                 break;
             case PeerMessage.HashMismatch differs:
                 _comparison.Receive(differs);
+                break;
+            case PeerMessage.Ping or PeerMessage.Stalled: // RecordContact handles these.
                 break;
         }
     }
