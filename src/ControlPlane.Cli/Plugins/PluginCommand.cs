@@ -65,7 +65,7 @@ internal static class PluginCommand
                 apiVersion: example.dev/v1
                 kind: {template.Kind}
                 metadata:
-                  name: hello
+                  name: demo
                 spec:
                   {spec}
                 EOF
@@ -140,7 +140,10 @@ internal static class PluginCommand
             var name = build.Name;
             var changes = settingOptions.Read(parsed);
             using var cluster = parsed.GetValue(dryRun) ? null : options.Connect(parsed, terminal);
-            var archive = cluster is null ? null : await PluginLookup.FindAsync(cluster, name, cancellationToken);
+            var archive = cluster is null
+                ? await FindForDryRunAsync(() => options.Connect(parsed, terminal), name, terminal, cancellationToken)
+                : await PluginLookup.FindAsync(cluster, name, cancellationToken);
+            if (changes.DescribeKept(archive?.Current) is { } kept) terminal.Out.WriteLine(kept);
             var (environment, namespaces, heapLimitBytes) = changes.ApplyTo(archive?.Current);
             var directory = Directory.CreateTempSubdirectory("controlplane-plugin-").FullName;
             try
@@ -173,6 +176,22 @@ internal static class PluginCommand
             return ExitCode.Success;
         });
         return command;
+    }
+
+    // A dry run also serves an author without a cluster, or without the right to read plug-ins.
+    private static async Task<PluginArchive?> FindForDryRunAsync(
+        Func<Cluster> connect, string name, Terminal terminal, CancellationToken stop)
+    {
+        try
+        {
+            using var cluster = connect();
+            return await PluginLookup.FindAsync(cluster, name, stop);
+        }
+        catch (Exception error) when (!stop.IsCancellationRequested)
+        {
+            terminal.Error.WriteLine($"warning: any settings of an installed {name} are not shown: {error.Message}");
+            return null;
+        }
     }
 
     private static async Task AllowViewingAsync(

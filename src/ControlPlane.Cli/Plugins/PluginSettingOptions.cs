@@ -23,6 +23,22 @@ internal sealed record PluginSettingChanges(
         return new(kept.SetItems(Added.Variables), [.. namespaces.Order(StringComparer.Ordinal)],
             Added.HeapLimitBytes ?? earlier.HeapLimitBytes);
     }
+
+    /// <summary>Names the settings that stay without a flag, but no variable's value. Null if there are none.</summary>
+    public string? DescribeKept(PluginRevision? earlier)
+    {
+        if (earlier is null) return null;
+        var variables = earlier.VariableNames.Except(RemovedVariables).Except(Added.Variables.Keys);
+        var namespaces = earlier.NamespaceRights.Namespaces.Except(RemovedNamespaces).Except(Added.Namespaces);
+        List<string> kept =
+            [.. variables.Select(name => $"--env {name}"), .. namespaces.Select(name => $"--allow-in {name}")];
+        if (Added.HeapLimitBytes is null && earlier.HeapLimitBytes != PluginRevision.HeapLimitDefaultBytes)
+        {
+            kept.Add($"--heap-limit {earlier.HeapLimitBytes >> 20}Mi");
+        }
+
+        return kept.Count == 0 ? null : $"Kept from revision {earlier.Number}: {string.Join(", ", kept)}";
+    }
 }
 
 /// <summary>The flags of <c>plugin add</c> that change a plug-in's settings.</summary>

@@ -18,12 +18,15 @@ public sealed class PluginObjectsTests
         var earlier = none.Add("A", "1").Add("B", "1").Add("C", "1");
         var variables = PluginSettingOptions.ToVariables(earlier, 1 << 30, rights);
         var changes = new PluginSettingChanges(new(none.Add("B", "2"), ["wiki"], null), ["C"], ["blog"]);
+        var revision = new PluginRevision("v", 1) { Variables = variables, Number = 1 };
 
-        var settings = changes.ApplyTo(new PluginRevision("v", 1) { Variables = variables });
+        var settings = changes.ApplyTo(revision);
 
         Assert.Equal(["A=1", "B=2"], settings.Variables.Select(pair => $"{pair.Key}={pair.Value}"));
         Assert.Equal("shop wiki", string.Join(' ', settings.Namespaces));
         Assert.Equal(1 << 30, settings.HeapLimitBytes);
+        Assert.Equal(
+            "Kept from revision 1: --env A, --allow-in shop, --heap-limit 1024Mi", changes.DescribeKept(revision));
     }
 
     [Fact]
