@@ -16,6 +16,10 @@ internal static partial class DotNetRecipe
 
         var (tag, versionFile) = SdkOf(project, chosen);
         var command = $"dotnet publish {BuildRecipe.Quote($"./{chosen}")} -o out";
+        if (TargetOf(project, chosen) is (var target, { } file) && NewestListedIn(project, file) == target)
+        {
+            command += $" -f net{target}";
+        }
 
         // All of /app becomes the image's layer, so the intermediate files go elsewhere. SDK 8 added these flags.
         if (tag is not [< '8', '.', ..]) command += " --artifacts-path \"$TMPDIR/artifacts\" --disable-build-servers";
@@ -89,10 +93,17 @@ internal static partial class DotNetRecipe
         foreach (var file in inherited.Prepend(path))
         {
             if (project.Find(file, @"<TargetFramework>\s*net([0-9]+\.[0-9])") is { } target) return (target, file);
+            if (NewestListedIn(project, file) is { } newest) return (newest, file);
         }
 
         return ("10.0", null);
     }
+
+    // Skips those of .NET Framework and of one platform, such as net48 and net9.0-windows.
+    private static string? NewestListedIn(Project project, string file) =>
+        project.Find(file, "<TargetFrameworks>([^<]+)<")?.Split(';', StringSplitOptions.TrimEntries)
+            .Select(name => Version.TryParse(name.Replace("net", ""), out var version) ? version : null)
+            .Max()?.ToString();
 
     [GeneratedRegex(@"(?<![\w./-])(\./|/app/|/)?(?<directory>([\w.-]+/)*bin/publish)\b(/[\w.-]+)?")]
     private static partial Regex PublishedPath();
