@@ -10,8 +10,7 @@ namespace ControlPlane.Controllers.Jobs;
 /// </summary>
 internal static class JobBackoff
 {
-    private static readonly TimeSpan Base = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan Cap = TimeSpan.FromMinutes(6);
+    private static readonly Backoff Delays = new(TimeSpan.FromSeconds(10), TimeSpan.FromMinutes(6), Jitter: 0);
 
     /// <summary>Returns the remaining backoff, or zero if pods may be created now.</summary>
     public static TimeSpan Remaining(IEnumerable<Pod> finished, DateTimeOffset now)
@@ -33,8 +32,7 @@ internal static class JobBackoff
     public static TimeSpan Remaining(int failures, DateTimeOffset lastFailure, DateTimeOffset now)
     {
         if (failures <= 0) return TimeSpan.Zero;
-        var wait = Math.Min(Base.Ticks * Math.Pow(2, Math.Min(failures - 1, 20)), Cap.Ticks);
-        var remaining = Saturating.Add(lastFailure, TimeSpan.FromTicks((long)wait)) - now;
+        var remaining = Saturating.Add(lastFailure, Delays.After(failures, chance: 0)) - now;
         return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
     }
 
