@@ -85,8 +85,13 @@ internal sealed record AppMetrics(
 
     private static ProcessMemory MemoryOf(string process, List<StepSums> steps)
     {
-        var samples = steps.ConvertAll(step => step.Memory.GetValueOrDefault(process));
-        return new(process, samples.ConvertAll(one => one.Peak), samples.ConvertAll(one => one.Limit));
+        var limits = steps.ConvertAll(step => step.Memory.GetValueOrDefault(process).Limit);
+
+        // The samples miss the last seconds before a kill, and all of a run that is killed at once.
+        var peaks = steps.Select((step, index) => step.OomKilled.Contains(process)
+            && (limits[index] ?? limits.Take(index).LastOrDefault(one => one is not null)) is { } limit
+                ? limit : step.Memory.GetValueOrDefault(process).Peak);
+        return new(process, [.. peaks], limits);
     }
 
     private sealed class StepSums
@@ -99,6 +104,8 @@ internal sealed record AppMetrics(
 
         public HashSet<(string Process, ChartMark Mark)> Exits { get; } = [];
 
+        public HashSet<string> OomKilled { get; } = [];
+
         public void AddProcess(AppSample sample)
         {
             if (NameAfter(AppSample.MemoryPrefix) is { } measured)
@@ -109,6 +116,7 @@ internal sealed record AppMetrics(
             else if (NameAfter(AppSample.ExitPrefix) is { } exited && Exits.Count < ExitsMax)
             {
                 var time = (sample.Minute * 60) + ValueAt(0);
+                if (ValueAt(2) == 1) OomKilled.Add(exited);
                 Exits.Add((exited, ChartMark.OfExit(time, exited, ValueAt(1), isOomKill: ValueAt(2) == 1)));
             }
 

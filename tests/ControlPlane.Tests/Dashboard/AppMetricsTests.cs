@@ -42,16 +42,17 @@ public sealed class AppMetricsTests
     }
 
     [Fact]
-    public async Task A_process_has_the_memory_of_its_largest_pod_and_each_exit_once()
+    public async Task A_process_has_the_memory_of_its_largest_pod_its_limit_at_an_OOM_kill_and_each_exit_once()
     {
         string[] texts =
         [
             $"memory:web {LastMinute} 150 160", $"memory:web {LastMinute} 133 160", $"memory:worker {LastMinute} 20",
+            $"memory:mail {LastMinute} 30 128", $"memory:mail {LastMinute} 10 128",
             $"exit:web {LastMinute} 7 137 1", $"exit:web {LastMinute} 7 137 1",
         ];
         var lines = texts.Select(text => LineOf(text, "a")).ToAsyncEnumerable();
         var metrics = await AppMetrics.SumAsync(lines, ChartPeriod.All[0], End);
-        Assert.Equal(["web 150/160", "worker 20/"],
+        Assert.Equal(["mail 30/128", "web 160/160", "worker 20/"],
             metrics.Processes.Select(one => $"{one.Name} {one.Peaks[^1]}/{one.Limits[^1]}"));
         Assert.Equal(new((LastMinute * 60) + 7, "exit", "web ran out of memory"), Assert.Single(metrics.Exits).Mark);
     }
