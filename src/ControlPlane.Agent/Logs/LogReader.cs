@@ -82,17 +82,18 @@ internal static class LogReader
     }
 
     /// <summary>
-    /// Returns the last non-blank line, truncated and without control characters, for use in a message.
+    /// Returns the last non-blank lines, truncated and without other control characters, for use in a message.
     /// </summary>
-    public static string LastLine(LogSource source)
+    public static string LastLines(LogSource source)
     {
-        const int lengthMax = 300;
+        // Enough for an exception of Node.js, whose message precedes ten frames and the version.
+        const int CountMax = 15, LengthMax = 200;
         Span<byte> buffer = stackalloc byte[4096];
         var count = source.Read(Math.Max(source.Floor, source.Length - buffer.Length), buffer);
-        var line = Encoding.UTF8.GetString(buffer[..count]).TrimEnd();
-        line = line[(line.LastIndexOf('\n') + 1)..];
-        line = new string([.. line.Select(character => char.IsControl(character) ? ' ' : character)]).Trim();
-        return line.Length <= lengthMax ? line : line[..lengthMax] + "…";
+        var lines = Encoding.UTF8.GetString(buffer[..count]).Split('\n')
+            .Select(line => string.Concat(line.Select(one => char.IsControl(one) ? ' ' : one)).TrimEnd())
+            .Where(line => line.Length > 0).TakeLast(CountMax);
+        return string.Join('\n', lines.Select(line => Excerpt.Of(line, LengthMax)));
     }
 
     /// <summary>Returns the offset of the first whole line. The floor is rarely at the start of one.</summary>

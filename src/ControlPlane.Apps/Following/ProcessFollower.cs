@@ -206,13 +206,15 @@ internal sealed class ProcessFollower(ReleaseContext context, AppVersion app, Re
     {
         var end = PodEnd.Of(pod);
         if (pod.Status.Phase == PodPhase.Failed && end.IsImposed) return $"it {end.Summary}";
-        if (pod.IsReady || StatusOf(pod, process) is not { } status) return null;
+        if (pod.IsReady || StatusOf(pod, process) is not { } own) return null;
+        var status = pod.Status.InitContainerStatuses
+            .FirstOrDefault(init => pod.IsFinished && init.State.Terminated is { ExitCode: not 0 }) ?? own;
         if ((status.State.Terminated ?? status.LastState.Terminated) is { } exit)
         {
             if (exit.ExitCode == 0 && process == Procfile.Release) return null;
             var reason = exit.ExitCode == 0 ? "it must keep running in the foreground"
-                : exit.Message ?? (exit.Reason == "Error" ? null : exit.Reason);
-            return $"it exited with code {exit.ExitCode}{(reason is null ? "" : $": {reason}")}";
+                : exit.Message ?? (exit.Reason is "Error" or "OOMKilled" ? null : exit.Reason);
+            return $"it {PodEnd.Of(pod, status).Summary}{(reason is null ? "" : $": {reason}")}";
         }
 
         return PodObstacle.Of(pod) is { IsFailure: true } obstacle ? obstacle.Describe(pod) : null;

@@ -38,7 +38,7 @@ internal static class AppUrl
 
         if (UrlOf(ingress) is not var (url, address))
         {
-            var reason = status
+            var reason = status?.Message
                 ?? "no controller serves it; `controlplane feature enable ingress` starts the built-in one";
             terminal.Error.WriteLine($"warning: ingress/{key.Name} has no address: {reason}");
             terminal.Out.WriteLine(
@@ -115,33 +115,33 @@ internal static class AppUrl
     }
 
     // Waits long only while the controller reports that it is waiting too. Any other status needs the user.
-    private static async Task<(JsonObject Ingress, string? Status)> WaitForAddressAsync(
+    private static async Task<(JsonObject Ingress, Event? Status)> WaitForAddressAsync(
         Cluster cluster, ResourceKey key, CancellationToken stop)
     {
         var started = TimeProvider.System.GetTimestamp();
-        bool HasFailed(string? latest) =>
-            latest?.StartsWith("waiting") != true && TimeProvider.System.GetElapsedTime(started) > ProblemTimeout;
+        bool HasFailed(Event? latest) =>
+            latest?.Reason != "WaitingForProxy" && TimeProvider.System.GetElapsedTime(started) > ProblemTimeout;
         return await Poll.UntilAsync(ReadAsync, now => UrlOf(now.Ingress) is not null || HasFailed(now.Status),
             ProcessFollower.PollInterval, ProxyTimeout, TimeProvider.System, stop);
 
-        async Task<(JsonObject Ingress, string? Status)> ReadAsync()
+        async Task<(JsonObject Ingress, Event? Status)> ReadAsync()
         {
             var current = (await cluster.Client.GetAsync(key, stop)).ToDocument();
             return (current, UrlOf(current) is null ? await StatusOfAsync(cluster, current, stop) : null);
         }
     }
 
-    private static async Task<string?> StatusOfAsync(Cluster cluster, JsonObject ingress, CancellationToken stop)
+    private static async Task<Event?> StatusOfAsync(Cluster cluster, JsonObject ingress, CancellationToken stop)
     {
         try
         {
             var events = await cluster.Client.ListAsync(Event.Resource, new(ingress.Text("metadata", "namespace"),
                 FieldSelector: $"involvedObject.uid={ingress.Text("metadata", "uid")}"), stop);
-            return events.Items.Count == 0 ? null : events.Items.MaxBy(one => one.ResourceVersion)!.As<Event>().Message;
+            return events.Items.MaxBy(one => one.ResourceVersion)?.As<Event>();
         }
         catch (ApiException denied) when (denied.Status.Code == 403)
         {
-            return "its events have the reason, but you may not list them";
+            return new() { Message = "its events have the reason, but you may not list them" };
         }
     }
 }

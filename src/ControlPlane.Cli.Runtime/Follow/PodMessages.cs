@@ -64,7 +64,11 @@ internal static class PodMessages
         var duration = DurationOf(pod) is { } time ? $" in {Durations.Exact(time)}" : "";
         if (pod.Status.Phase == PodPhase.Succeeded) return ($"done{duration}", null);
         var end = PodEnd.Of(pod);
-        if (end.IsImposed) return ($"failed{duration}: it {end.Summary}", Color.Red);
+        if (end.IsImposed || end.Cause == PodEndCause.OutOfMemory)
+        {
+            return ($"failed{duration}: it {end.Summary}", Color.Red);
+        }
+
         foreach (var status in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
         {
             if (status.State.Terminated is not { ExitCode: not 0 } ended) continue;

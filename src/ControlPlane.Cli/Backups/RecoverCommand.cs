@@ -179,10 +179,9 @@ internal sealed class RecoverCommand(Cluster cluster, Terminal terminal, Cancell
             var server = await Client.FindAsync<DatabaseServer>(claim.Namespace, key.Name, stop);
             if (server?.Status.LastOperation is { } last && last.Request.Token == token)
             {
-                var warnings = last.Notes.Where(note => note.StartsWith("warning: ", StringComparison.Ordinal));
                 string[] standbys = last.AwaitsCopies != false ? []
                     : ["warning: writes wait for a standby; run `controlplane app db rebuild --discard` for b and c"];
-                return new Outcome(last.Failure, [.. warnings, .. standbys, .. advice]);
+                return new Outcome(last.Failure, [.. last.Notes, .. standbys, .. advice]);
             }
 
             var isPending = server?.Spec.Request?.Token == token && server?.Status.RequestToken == token;

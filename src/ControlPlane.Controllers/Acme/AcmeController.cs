@@ -119,7 +119,8 @@ internal sealed class AcmeController : IController
         {
             foreach (var ingress in host.Ingresses)
             {
-                _context.Events.Record(Name, Plan.EventOnCreate(ingress, type, reason, message));
+                var happened = Plan.EventOnCreate(ingress, type, reason, message);
+                _context.Events.Record(Name, happened with { FieldPath = AcmeSweep.FieldPathOf(host) });
             }
         }
     }

@@ -62,6 +62,9 @@ internal sealed class AcmeSweep
            select lease.Metadata.Annotations?.GetValueOrDefault(AcmeHost.ChallengesAnnotation)?.Split(' ') ?? [],
     ];
 
+    /// <summary>Returns the field path by which an Ingress's events name one of its hosts.</summary>
+    public static string FieldPathOf(AcmeHost host) => $"spec.rules{{{host.Name}}}";
+
     private static IngressClaims ClaimsIn(World world) => IngressClaims.Of(
         BuiltInIngress.Select(world.All<IngressView>(), world.All<IngressClassView>(), world.Settings),
         world.All<Namespace>(), world.All<Lease>(BuiltInIngress.Namespace));
@@ -108,7 +111,8 @@ internal sealed class AcmeSweep
         {
             var uid = ingress.Metadata.Uid;
             if ((_problemCounts[uid] = _problemCounts.GetValueOrDefault(uid) + 1) > ProblemsMax) continue;
-            if (_memory.ShouldReport(uid, message, _world.Now)) Plan.Event(ingress, "Warning", reason, message);
+            if (!_memory.ShouldReport(uid, message, _world.Now)) continue;
+            Plan.Add(Plan.EventOnCreate(ingress, "Warning", reason, message) with { FieldPath = FieldPathOf(host) });
         }
     }
 

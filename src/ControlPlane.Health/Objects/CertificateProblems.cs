@@ -15,7 +15,7 @@ internal static class CertificateProblems
         foreach (var ingress in cluster.Supporting.Where(item => item.View is IngressView))
         {
             var issued = cluster.EventsAbout(ingress.Object.Uid).Where(one => one.Reason == "CertificateIssued")
-                .OrderByDescending(ClusterSnapshot.TimeOf).ToLookup(one => one.Message?.Split(' ')[0]);
+                .OrderByDescending(ClusterSnapshot.TimeOf).ToLookup(one => one.InvolvedObject.FieldPath);
             var warnings = cluster.WarningsAbout(ingress.Object.Uid)
                 .Where(one => one.Reason is "CertificateFailed" or "CertificateNotOrdered")
                 .Where(one => !IsResolved(one, issued)).ToList();
@@ -29,8 +29,8 @@ internal static class CertificateProblems
         }
     }
 
-    // An Ingress can have several hosts. The event of an issued certificate starts with its host.
+    // An Ingress can have several hosts. An event's field path names one.
     private static bool IsResolved(Event warning, ILookup<string?, Event> issuedByHost) =>
-        (warning.Message ?? "").Split([' ', ',', ':']).Any(word => issuedByHost[word].FirstOrDefault() is { } latest
-            && ClusterSnapshot.TimeOf(latest) >= ClusterSnapshot.TimeOf(warning));
+        issuedByHost[warning.InvolvedObject.FieldPath].FirstOrDefault() is { } latest
+        && ClusterSnapshot.TimeOf(latest) >= ClusterSnapshot.TimeOf(warning);
 }

@@ -108,10 +108,10 @@ public sealed class ClusterSnapshot
     /// <summary>The pods that wait for a node, unordered.</summary>
     internal IEnumerable<ClusterItem> Queued => _podsByNode[null].Where(item => item.IsQueued);
 
-    /// <summary>The requests of those that belong to a PodGroup.</summary>
-    internal ILookup<(string? Namespace, string? Group), ComputeAmounts> QueuedByGroup => field ??= Queued
+    /// <summary>Those that belong to a PodGroup.</summary>
+    internal ILookup<(string? Namespace, string? Group), ClusterItem> QueuedByGroup => field ??= Queued
         .Where(item => item.Pod!.Spec.SchedulingGroup is not null)
-        .ToLookup(item => (item.Key.Namespace, item.Pod!.Spec.SchedulingGroup!.PodGroupName), item => item.Requests);
+        .ToLookup(item => (item.Key.Namespace, item.Pod!.Spec.SchedulingGroup!.PodGroupName));
 
     /// <summary>Null if the viewer may read neither queues nor nodes.</summary>
     internal PoolCapacity? Pool => _pool.Value;

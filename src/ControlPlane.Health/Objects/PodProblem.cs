@@ -144,7 +144,7 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
             .Select(warning => warning.FirstTimestamp ?? since).Append(since).Min();
         if (status.State.Terminated is { ExitCode: not 0 } end)
         {
-            return new(Failed, PodEnd.Of(pod, status).ToSentence(), LastOutput(end, warnings), logs, since)
+            return new(Failed, PodEnd.Of(pod, status).ToSentence(), LastOutput(status, end, warnings), logs, since)
             {
                 IsExit = true,
             };
@@ -160,21 +160,21 @@ internal sealed record PodProblem(string What, string Reason, string? Output, st
             var times = status.RestartCount == 1 ? "once" : $"{status.RestartCount} times";
             var probe = Find(warnings, "Unhealthy") is { } why ? $" {why}" : "";
             var cause = $"{PodEnd.Of(pod, status).ToSentence()} It has restarted {times}.{probe}";
-            return new("is crash-looping", cause, LastOutput(last, warnings), $"{logs} --previous", since)
+            return new("is crash-looping", cause, LastOutput(status, last, warnings), $"{logs} --previous", since)
             {
                 IsExit = true,
             };
         }
     }
 
-    // The agent's event ends with the last line of the container's output.
-    private static string? LastOutput(ContainerStateTerminated ended, IEnumerable<Event> warnings)
+    // In the agent's event about the container, the output follows the first line.
+    private static string? LastOutput(
+        ContainerStatus status, ContainerStateTerminated ended, IEnumerable<Event> warnings)
     {
         if (!string.IsNullOrWhiteSpace(ended.Message)) return ended.Message;
-        var code = $" code {ended.ExitCode}: ";
-        return Find(warnings, "Failed") is { } reported
-            && reported.IndexOf(code, StringComparison.Ordinal) is >= 0 and var at
-            ? reported[(at + code.Length)..] : null;
+        var path = $"{{{status.Name}}}";
+        var own = warnings.Where(one => one.InvolvedObject.FieldPath?.EndsWith(path, StringComparison.Ordinal) == true);
+        return Find(own, "Failed")?.Split('\n', 2).ElementAtOrDefault(1);
     }
 
     private static string? Find(IEnumerable<Event> warnings, string reason) =>

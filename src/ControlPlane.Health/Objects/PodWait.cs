@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
 
@@ -9,31 +7,9 @@ namespace ControlPlane.Health.Objects;
 /// <param name="Cause">What a queued pod waits for, or else what is wrong.</param>
 /// <param name="IsQueued">False if waiting cannot fix it.</param>
 /// <param name="IsTooLarge">Whether the cause compares its requests with a bound.</param>
-internal sealed partial record PodWait(string Cause, bool IsQueued, bool IsTooLarge = false)
+internal sealed record PodWait(string Cause, bool IsQueued, bool IsTooLarge = false)
 {
     public const string Turn = "its queue's turn";
-
-    // Pods that were stored without a cause have only the message. The first match counts.
-    private static readonly (string Phrase, WaitCause Cause)[] Phrases =
-    [
-        ("It fits no node, even an empty one", WaitCause.FitsNoNode),
-        ("It can never start on", WaitCause.GangTooLarge),
-        ("It can never start, because", WaitCause.ExceedsQueueLimit),
-        ("has reached its limit", WaitCause.QueueLimit),
-        ("exceed the limit of queue", WaitCause.QueueLimit),
-        ("as it becomes free", WaitCause.Reserving),
-        ("the free capacity is reserved", WaitCause.Reserved),
-        ("waits for its turn", WaitCause.QueueTurn),
-        ("there is not enough capacity", WaitCause.GangCapacity),
-        ("pods at once, and has ", WaitCause.GangIncomplete),
-        ("Insufficient ", WaitCause.Capacity),
-        ("Too many pods", WaitCause.PodSlot),
-        ("that it needs is offered to", WaitCause.Offer),
-        ("displace a borrower", WaitCause.Borrower),
-    ];
-
-    [GeneratedRegex("must start ([0-9]{1,9}) pods at once")]
-    private static partial Regex GangSize { get; }
 
     public static string? MessageOf(Pod pod) => pod.Status.Conditions.Find("PodScheduled")?.Message;
 
@@ -42,7 +18,7 @@ internal sealed partial record PodWait(string Cause, bool IsQueued, bool IsTooLa
     {
         if (!string.IsNullOrEmpty(pod.Status.NominatedNodeName)) return new("preempted pods to stop", true);
         if (MessageOf(pod) is not { } message) return new("the scheduler", true);
-        return CauseOf(pod) switch
+        return WaitCauses.Of(pod) switch
         {
             WaitCause.Capacity or WaitCause.Borrower => new("free capacity", true),
             WaitCause.PodSlot => new("a free pod slot", true),
@@ -62,21 +38,17 @@ internal sealed partial record PodWait(string Cause, bool IsQueued, bool IsTooLa
     /// <summary>Also compares the requests with the largest node, the pool and the limits of its queues.</summary>
     public static PodWait Of(Pod pod, ClusterSnapshot cluster)
     {
-        var message = MessageOf(pod) ?? "";
-        var gang = GangSize.Match(message);
-        var count = gang.Success ? int.Parse(gang.Groups[1].ValueSpan, CultureInfo.InvariantCulture) : 1;
+        var cause = WaitCauses.Of(pod);
         var requests = ComputeAmounts.Of(PodTotals.Requests(pod.Spec));
-        var group = (pod.Metadata.Namespace, pod.Spec.SchedulingGroup?.PodGroupName);
-        var members = gang.Success ? cluster.QueuedByGroup[group] : [requests];
+        var members = cluster.QueuedByGroup[(pod.Metadata.Namespace, pod.Spec.SchedulingGroup?.PodGroupName)];
         foreach (var resource in ComputeResource.All)
         {
-            // A gang needs at least its smallest members.
-            var total = members.Select(resource.Of).Order().Take(count).Sum();
             var own = resource.Of(requests);
             if (cluster.Pool is { } pool)
             {
                 var largest = resource.Of(pool.LargestNode);
                 if (own > largest) return Excess(own, "the largest node has", largest);
+                var total = TotalIf(WaitCause.GangTooLarge);
                 if (total > resource.Of(pool.Total)) return Excess(total, "the pool has", resource.Of(pool.Total));
             }
 
@@ -85,22 +57,20 @@ internal sealed partial record PodWait(string Cause, bool IsQueued, bool IsTooLa
                 var limits = spec.Borrowing == false ? spec.Guarantee : spec.Limit;
                 if (limits?.ContainsKey(resource.Name) != true) continue;
                 var limit = resource.Of(ComputeAmounts.Of(limits));
+                var total = TotalIf(WaitCause.ExceedsQueueLimit);
                 if (total > limit) return Excess(total, $"the limit of queue {name} is", limit);
             }
+
+            // Only the scheduler knows whether the members of a group must start at once.
+            double TotalIf(WaitCause verdict) =>
+                cause == verdict ? Math.Max(own, members.Sum(member => resource.Of(member.Requests))) : own;
 
             PodWait Excess(double amount, string bound, double most) =>
                 new($"requests {resource.Describe(amount)}; {bound} {resource.Format(most)}", false, IsTooLarge: true);
         }
 
-        var lacksMembers = members.Count() < count && CauseOf(pod) == WaitCause.GangIncomplete;
-        return lacksMembers ? new(message, false) : Of(pod);
-    }
-
-    private static WaitCause CauseOf(Pod pod)
-    {
-        if (WaitCauses.Of(pod) is { } stored) return stored;
-        var message = MessageOf(pod) ?? "";
-        var index = Array.FindIndex(Phrases, one => message.Contains(one.Phrase, StringComparison.Ordinal));
-        return index < 0 ? WaitCause.Constraints : Phrases[index].Cause;
+        // The member that completes a gang gets another cause before the earlier ones do.
+        var lacksMembers = cause == WaitCause.GangIncomplete && members.All(one => WaitCauses.Of(one.Pod!) == cause);
+        return lacksMembers ? new(MessageOf(pod) ?? "", false) : Of(pod);
     }
 }

@@ -181,7 +181,7 @@ public sealed class ProblemKindsTests
         foreach (var cpu in (int[])[2, 8])
         {
             Add("Pod", $"dev/cpu-{cpu}", $"spec: {{containers: [{{resources: {{requests: {{cpu: '{cpu}'}}}}}}]}}, "
-                + "status: {conditions: [{type: PodScheduled, status: 'False', message: 1 Insufficient cpu.}]}");
+                + Waiting("1 Insufficient cpu."));
         }
 
         Assert.Equal(
@@ -296,16 +296,17 @@ public sealed class ProblemKindsTests
     public void An_ingress_is_a_problem_until_the_host_that_failed_has_its_certificate()
     {
         var ingress = Add("Ingress", "ns/shop", "spec: {}");
-        AddEvent(60, "Warning", "CertificateFailed", "no certificate for removed.test: NXDOMAIN");
+        AddEvent(60, "Warning", "CertificateFailed", "removed.test");
         AssertProblems();
-        AddEvent(3, "Warning", "CertificateFailed", "no certificate for a.test: CAA");
-        AddEvent(2, "Normal", "CertificateIssued", "www.a.test has a certificate");
-        AssertProblems("shop cannot get a certificate: no certificate for a.test: CAA");
-        AddEvent(1, "Normal", "CertificateIssued", "a.test has a certificate");
+        AddEvent(3, "Warning", "CertificateFailed", "a.test");
+        AddEvent(2, "Normal", "CertificateIssued", "www.a.test");
+        AssertProblems("shop cannot get a certificate: about a.test");
+        AddEvent(1, "Normal", "CertificateIssued", "a.test");
         AssertProblems();
 
-        void AddEvent(int minutesAgo, string type, string reason, string message) => Add("Event", $"ns/e{minutesAgo}",
-            $"type: {type}, reason: {reason}, message: '{message}', involvedObject: {{uid: {ingress.Uid}}}, "
+        void AddEvent(int minutesAgo, string type, string reason, string host) => Add("Event", $"ns/e{minutesAgo}",
+            $"type: {type}, reason: {reason}, message: about {host}, "
+            + $"involvedObject: {{uid: {ingress.Uid}, fieldPath: 'spec.rules{{{host}}}'}}, "
             + $"lastTimestamp: '{Timestamps.Format(DateTimeOffset.UtcNow.AddMinutes(-minutesAgo))}'");
     }
 
@@ -313,8 +314,7 @@ public sealed class ProblemKindsTests
     public async Task The_overview_lists_further_problems_and_waiting_pods_below_its_ten_cards()
     {
         Add("Node", "n", "status: {conditions: [{type: Ready, status: 'True'}]}");
-        Add("Pod", "dev/queued",
-            "status: {conditions: [{type: PodScheduled, status: 'False', message: 1 Insufficient <b>}]}");
+        Add("Pod", "dev/queued", Waiting("1 Insufficient <b>"));
         for (var i = 10; i < 62; i++) Add("Service", $"ns/s{i}", "spec: {selector: {app: none}}");
         await using var services = new ServiceCollection().BuildServiceProvider();
         var html = await new PageRenderer(services, NullLoggerFactory.Instance, TimeProvider.System).RenderAsync(
@@ -328,8 +328,7 @@ public sealed class ProblemKindsTests
     {
         Add("Node", "n", "status: {conditions: [{type: Ready, status: 'True'}]}");
         Add("StatefulSet", "dev/db", "spec: {replicas: 1}");
-        Add("Pod", "dev/db-0",
-            "status: {conditions: [{type: PodScheduled, status: 'False', message: Insufficient cpu}]}",
+        Add("Pod", "dev/db-0", Waiting("Insufficient cpu"),
             $"ownerReferences: [{{kind: StatefulSet, name: db, uid: '{_items[1].Object.Uid}', controller: true}}]");
         Assert.True(Assert.Single(Cluster.Problems).WaitsForCapacity);
         await using var services = new ServiceCollection().BuildServiceProvider();

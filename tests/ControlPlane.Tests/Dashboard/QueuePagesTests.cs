@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Dashboard.Usage;
@@ -10,7 +11,7 @@ namespace ControlPlane.Tests.Dashboard;
 public sealed class QueuePagesTests
 {
     private const string Gang = "schedulingGroup: {podGroupName: g}";
-    private const string Full = "0/6 nodes are available: 6 Insufficient nvidia.com/gpu.";
+    private const string Message = "the words of the scheduler";
 
     private static readonly DateTimeOffset Now = new(2026, 1, 3, 1, 2, 0, TimeSpan.Zero);
 
@@ -28,30 +29,29 @@ public sealed class QueuePagesTests
     private ClusterSnapshot Cluster => new(_items, Now);
 
     [Theory]
-    [InlineData(8, Full, null)]
-    [InlineData(8, "queue top has reached its limit of nvidia.com/gpu: 32.", null)]
-    [InlineData(8, "g must start 4 pods at once, and there is not enough capacity.", null)]
-    [InlineData(1, "g must start 7 pods at once, and has 1.", null)]
-    [InlineData(1, "g must start 8 pods at once, and has 7.", "has 7")]
-    [InlineData(16, Full, "requests 16 GPUs; the largest node has 8")]
-    [InlineData(8, "g must start 7 pods at once, and there is not enough capacity.", "56 GPUs; the pool has 48")]
-    [InlineData(8, "g must start 5 pods at once, and that would exceed the limit of queue top.", "queue top is 32")]
-    [InlineData(1, "0/6 nodes are available: 6 node(s) had untolerated taint.", "untolerated taint")]
-    public void A_pod_is_queued_only_if_waiting_can_start_it(int gpus, string message, string? fault)
+    [InlineData(8, "Capacity", null)]
+    [InlineData(8, "QueueLimit", null)]
+    [InlineData(8, "GangCapacity", null)]
+    [InlineData(1, "GangIncomplete", Message)]
+    [InlineData(16, "FitsNoNode", "requests 16 GPUs; the largest node has 8")]
+    [InlineData(8, "GangTooLarge", "56 GPUs; the pool has 48")]
+    [InlineData(5, "ExceedsQueueLimit", "35 GPUs; the limit of queue top is 32")]
+    [InlineData(1, "Constraints", Message)]
+    public void A_pod_is_queued_only_if_waiting_can_start_it(int gpus, string cause, string? fault)
     {
         var owner = GivenItems.OwnedBy(_items.Add("Job", "a/j", "spec: {}"));
-        for (var index = 0; index < 7; index++) AddPod($"a/p{index}", owner, Gang, gpus, message);
+        for (var index = 0; index < 7; index++) AddPod($"a/p{index}", owner, Gang, gpus, Enum.Parse<WaitCause>(cause));
         var problem = Assert.Single(Cluster.Problems);
         Assert.Equal(fault is null ? "is queued" : "cannot be scheduled", problem.What);
-        Assert.Contains(fault ?? message, problem.Reason);
+        Assert.Contains(fault ?? Message, problem.Reason);
         Assert.Equal(fault is null, Assert.Single(WaitingRow.LineOf(Cluster)).Place == 1);
     }
 
     [Fact]
-    public void A_gang_of_mixed_sizes_is_judged_by_its_members()
+    public void A_gang_is_queued_once_its_last_member_has_arrived()
     {
-        const string Message = "g must start 7 pods at once, and there is not enough capacity.";
-        for (var i = 0; i < 7; i++) AddPod($"a/p{i}", spec: Gang, gpus: i == 0 ? 8 : 1, message: Message);
+        AddPod("a/p0", spec: Gang, cause: WaitCause.GangIncomplete);
+        AddPod("a/p1", spec: Gang, cause: WaitCause.GangCapacity);
         Assert.True(Assert.Single(WaitingRow.LineOf(Cluster)).Wait.IsQueued);
     }
 
@@ -115,10 +115,11 @@ public sealed class QueuePagesTests
     }
 
     private void AddPod(
-        string path, string metadata = "labels: {}", string spec = "priority: 0", int gpus = 1, string message = Full)
+        string path, string metadata = "labels: {}", string spec = "priority: 0", int gpus = 1,
+        WaitCause cause = WaitCause.Capacity)
     {
         var container = $"{{resources: {{requests: {{nvidia.com/gpu: '{gpus}'}}}}}}";
-        _items.Add("Pod", path, $"spec: {{{spec}, containers: [{container}]}}, "
-            + $"status: {{conditions: [{{type: PodScheduled, status: 'False', message: '{message}'}}]}}", metadata);
+        _items.Add("Pod", path,
+            $"spec: {{{spec}, containers: [{container}]}}, {GivenItems.Waiting(Message, cause)}", metadata);
     }
 }

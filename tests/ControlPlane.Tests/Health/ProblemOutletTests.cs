@@ -25,7 +25,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace ControlPlane.Tests.Health;
 
 /// <summary>Reads given snapshots through <c>status</c>, the hub and the overview, as users with real roles.</summary>
-public sealed class ProblemOutletTests(ProblemOutletTests.Outlets outlets) : IClassFixture<ProblemOutletTests.Outlets>
+public sealed partial class ProblemOutletTests(ProblemOutletTests.Outlets outlets)
+    : IClassFixture<ProblemOutletTests.Outlets>
 {
     // Each is a user and its token. A team may read everything in the namespace of its name.
     private const string Admin = ServerFixture.AdminToken, Team = "ns", OtherTeam = "other";

@@ -250,14 +250,15 @@ public sealed class ProcessPodTests
     }
 
     [Fact]
-    public async Task An_unexpected_exit_is_reported_with_the_last_log_line_and_repeats_are_counted()
+    public async Task An_unexpected_exit_is_reported_with_the_last_log_lines_and_repeats_are_counted()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
         agent.Api.AddPod("a", Sh("echo fine; printf 'bad \\tthing\\n\\n'; exit 3", restartPolicy: "OnFailure"));
         await UntilAsync(() => Failures().Any(happened => happened.Count == 2), () => string.Join('\n', Failures()));
         var reported = Assert.Single(Failures());
-        Assert.Equal(("Warning", "Container main exited with code 3: bad  thing"), (reported.Type, reported.Message));
+        Assert.Equal("Warning", reported.Type);
+        Assert.Equal("Container main exited with code 3, after this output:\nfine\nbad  thing", reported.Message);
         Assert.Equal("spec.containers{main}", reported.InvolvedObject.FieldPath);
 
         List<Event> Failures() =>

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Health.Objects;
 using ControlPlane.Tests.ApiServer.Writes;
 
@@ -12,6 +13,11 @@ internal sealed class GivenItems : List<ClusterItem>
     public const string Created = "2026-01-01T00:00:00Z";
 
     private int _count;
+
+    /// <summary>Returns the status that the scheduler writes for a pending pod.</summary>
+    public static string Waiting(string message, WaitCause cause = WaitCause.Capacity) =>
+        $"status: {{conditions: [{{type: PodScheduled, status: 'False', message: '{message}'}}, "
+        + $"{{type: {WaitCauses.Condition}, status: 'True', reason: {cause}}}]}}";
 
     public static string OwnedBy(ResourceObject owner) =>
         $"ownerReferences: [{{kind: {owner.Resource.Kind.Kind}, uid: {owner.Uid}, controller: true}}]";

@@ -124,8 +124,9 @@ public sealed class ProblemDetectorTests
             """);
         Create<Event>($$"""
             {'metadata':{'name':'e'},'type':'Warning','reason':'Failed',
-             'message':'Container c ended with exit code 3: no database',
-             'involvedObject':{'kind':'Pod','namespace':'ns','name':'ends','uid':'{{pod.Uid}}'} }
+             'message':'Container c has failed\nno database',
+             'involvedObject':{'kind':'Pod','namespace':'ns','name':'ends','uid':'{{pod.Uid}}',
+              'fieldPath':'spec.containers{c}'} }
             """);
         AssertProblems(
             "NodeLost nodes/n is unreachable: It is silent. It has no pods.",

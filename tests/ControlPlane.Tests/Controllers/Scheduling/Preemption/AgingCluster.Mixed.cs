@@ -1,7 +1,6 @@
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Views;
-using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
@@ -86,16 +85,13 @@ internal sealed partial class AgingCluster
         Check(started is null, $"{started?.Pod.Name} waits, but is planned on {started?.NodeName}");
     }
 
-    // A stored cause reads like the parsed message of level 7, and the line has only what waits.
+    // Each pending pod has a cause, and the line has only what waits.
     private void CheckViewsAtRest()
     {
         var pending = _cluster.Pods.Where(pod => !pod.IsBound).ToList();
         foreach (var pod in pending)
         {
             Check(WaitCauses.Of(pod) is not null, $"{pod.Metadata.Name} waits without a cause");
-            var conditions = pod.Status.Conditions.RemoveAll(one => one.Type == WaitCauses.Condition);
-            var parsed = PodWait.Of(pod with { Status = pod.Status with { Conditions = conditions } });
-            Check(!PodWait.Of(pod).IsQueued || parsed == PodWait.Of(pod), $"{pod.Metadata.Name}: {parsed}");
         }
 
         var entries = _cluster.Api.All(Queue.Resource).SelectMany(queue => queue.ToDocument().Texts("status", "line"));
