@@ -29,8 +29,8 @@ internal sealed class ComposeSecrets(ImportedContainer main, SourceField service
         ExtractWords("command", service["entrypoint"], service["command"]);
         ExtractWords("args", service["command"]);
         ExtractHealthCheck(service["healthcheck"]["test"]);
-        WarnOfValues(service["post_start"]);
-        WarnOfValues(service["pre_stop"]);
+        ExtractHook("post_start", "postStart");
+        ExtractHook("pre_stop", "preStop");
         return _data.Count == 0 ? null : NewManifest("v1", "Secret", SecretName).Set("data", _data);
     }
 
@@ -57,27 +57,41 @@ internal sealed class ComposeSecrets(ImportedContainer main, SourceField service
         }
     }
 
-    // A probe's command cannot refer to a variable from a Secret, but a shell can.
     private void ExtractHealthCheck(SourceField test)
     {
-        if (!variables.ValuesIn(test).Any()) return;
-        if (main.Json.Texts("readinessProbe", "exec", "command").ToList() is not ["/bin/sh", "-c", var line])
-        {
-            WarnOfValues(test);
-            return;
-        }
-
-        Store(CheckVariable, line);
+        var words = main.Json.Texts("readinessProbe", "exec", "command").ToList();
+        if (!TryStoreCommand(CheckVariable, test, words)) return;
         foreach (var probe in (string[])["readinessProbe", "startupProbe"])
         {
-            main.Json.Object(probe)?.Set("exec.command", Words("/bin/sh", "-c", $"eval \"${CheckVariable}\""));
+            main.Json.Object(probe)?.Set("exec.command", CommandIn(CheckVariable));
         }
     }
 
-    private void WarnOfValues(SourceField command)
+    // Unlike a probe's words, a hook's are not escaped.
+    private void ExtractHook(string field, string hook)
     {
-        if (!variables.ValuesIn(command).Any(value => value != "")) return;
-        command.Warn("has the value of a variable, which the role view can read; for a password, list the variable "
-            + "under environment, and let a shell read it as $$NAME");
+        if (service[field].Items is not [var first, ..]) return;
+        var variable = $"COMPOSE_{field.ToUpperInvariant()}";
+        var words = main.Json.Texts("lifecycle", hook, "exec", "command").Select(Literal).ToList();
+        if (!TryStoreCommand(variable, first["command"], words)) return;
+        main.Json.Set($"lifecycle.{hook}.exec.command", CommandIn(variable));
     }
+
+    /// <summary>Stores a command as a shell's line, if it has the value of a variable.</summary>
+    private bool TryStoreCommand(string variable, SourceField source, List<string> words)
+    {
+        if (words.Count == 0 || !variables.ValuesIn(source).Any(value => value != "")) return false;
+        if (words is ["/bin/sh", "-c", var line])
+        {
+            Store(variable, line);
+            return true;
+        }
+
+        source.Warn("has a variable, so /bin/sh reads it from a Secret; if the image has no shell, write the value");
+        Store(variable, $"exec {string.Join(' ', words.Select(word => $"'{word.Replace("'", @"'\''")}'"))}");
+        return true;
+    }
+
+    // The command of a probe or a hook cannot refer to a variable from a Secret, but a shell can.
+    private static JsonArray? CommandIn(string variable) => Words("/bin/sh", "-c", $"eval \"${variable}\"");
 }

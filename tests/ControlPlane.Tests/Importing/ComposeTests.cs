@@ -86,6 +86,24 @@ public sealed class ComposeTests : IDisposable
         Assert.Equal("ping 'hunter2$$(A)'", values["COMPOSE_HEALTHCHECK"]);
     }
 
+    [Theory]
+    [InlineData("healthcheck: {test: [CMD, printf, '%s|', 'a b', '-p${PASSWORD}']}", "readinessProbe")]
+    [InlineData("post_start: [{command: [printf, '%s|', 'a b', '-p${PASSWORD}']}]", "lifecycle.postStart")]
+    [InlineData("pre_stop: [{command: [printf, '%s|', 'a b', '-p${PASSWORD}']}]", "lifecycle.preStop")]
+    public async Task A_check_or_a_hook_gets_a_variable_from_the_Secret(string setting, string path)
+    {
+        File.WriteAllText(_scratch[".env"], "PASSWORD=hunter'2\n");
+        var manifests = Import($"services: {{a: {{image: i, {setting}}}}}");
+
+        Assert.All(manifests.Where(one => one.Text("kind") != "Secret"),
+            readable => Assert.DoesNotContain("hunter", readable.ToJsonString()));
+        var main = PodOf("a", manifests).Items("spec", "containers").Single();
+        var command = main.At(path.Split('.')).Texts("exec", "command").ToList();
+        var variables = ImportedValues.Of(main, manifests).ToDictionary();
+        var run = await BinaryProcess.RunAsync(command[0], _scratch.DirectoryPath, variables, [.. command.Skip(1)]);
+        Assert.Equal("a b|-phunter'2|", run.Output);
+    }
+
     [Fact]
     public void Volumes_keep_the_claims_and_host_paths_of_earlier_releases_and_an_anonymous_one_gets_a_claim()
     {
