@@ -44,16 +44,18 @@ internal static class AppDomains
         var release = await (await app.ReleaserAsync(stop)).ReleaseAsync(async () =>
         {
             var version = await store.RunningAsync(stop) with { Hosts = change(await HostsAsync(store, stop)) };
+            RequireKeptByDeploy(version);
             return new(version, await store.ConfigAsync(null, stop), description, Migrates: false);
         }, stop);
-        if (release.Version.Settings.Hosts is [_, ..] declared
-            && !declared.ToHashSet().SetEquals(release.Version.Hosts))
-        {
-            app.Terminal.Error.WriteLine(
-                $"warning: a deploy resets the hosts to those in {Appfile.FileName}; change them there too");
-        }
-
         await app.AnnounceAsync(release, stop);
+    }
+
+    /// <exception cref="UserException">The app's file lists other hosts, which its next deploy restores.</exception>
+    public static void RequireKeptByDeploy(AppVersion changed)
+    {
+        if (changed.Settings.Hosts is not [_, ..] declared || declared.ToHashSet().SetEquals(changed.Hosts)) return;
+        throw new UserException($"{Appfile.FileName} lists the app's hosts, so the next deploy would undo this; write "
+            + $"`hosts: [{string.Join(", ", changed.Hosts)}]` there, and deploy");
     }
 
     public static async Task<List<string>> HostsAsync(AppStore store, CancellationToken stop) =>

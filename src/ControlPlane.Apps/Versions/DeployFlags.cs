@@ -18,6 +18,9 @@ internal static class DeployFlags
     /// <summary>Marks a deploy that has left out keys, dumps and what Git ignores. Absent before 0.8.</summary>
     public const string OmitsIgnored = AppVersion.FlagAnnotationPrefix + "omits-ignored";
 
+    /// <summary>The repository's root commit and the app's subdirectory. It reveals a renamed app.</summary>
+    public const string Origin = AppVersion.FlagAnnotationPrefix + "origin";
+
     /// <summary>Returns the target's flags, with those that describe the source's image.</summary>
     public static Dictionary<string, string> ForPromotion(AppVersion source, AppVersion target)
     {

@@ -47,8 +47,8 @@ internal static class GitIgnoredFiles
             ignored.Contains(path) || (path.LastIndexOf('/') is var slash and > 0 && IsIgnored(path[..slash]));
     }
 
-    // Git's own search rejects another user's repository, as its configuration can name programs.
-    private static string? FindWorkTree(string root)
+    /// <summary>Git's own search rejects another user's repository, as its configuration can name programs.</summary>
+    public static string? FindWorkTree(string root)
     {
         for (var directory = new DirectoryInfo(root); directory is not null; directory = directory.Parent)
         {
@@ -90,7 +90,8 @@ internal static class GitIgnoredFiles
         return [.. listed.Split('\0', StringSplitOptions.RemoveEmptyEntries).Select(path => path.TrimEnd('/'))];
     }
 
-    private static Task<string> RunAsync(string directory, string[] arguments, CancellationToken stop)
+    /// <summary>Runs a command that only reads the index or the commits.</summary>
+    public static Task<string> RunAsync(string directory, string[] arguments, CancellationToken stop)
     {
         // `ls-files` writes no index and reads no file's content, so it runs no hook or filter. That leaves the file
         // system monitor, and the transport with which a partial clone fetches an object. Git before 2.35 would take

@@ -48,6 +48,8 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         if (isAdopted && request.Image is null) AdoptedApps.RequireChoices(settings);
         var planner = NewPlanner(store, files.Paths, definition, current?.Flags ?? FlagsIn(previous));
         var plan = Complete(planner.Plan(), definition, files.Paths);
+        var origin = request.Image is null ? await SourceOrigin.ReadAsync(request, stop) : null;
+        if (origin is not null) plan.Flags[DeployFlags.Origin] = origin;
         Report(plan, files);
         var givenPort = plan.Flags.GetValueOrDefault(DeployPlanner.PortFlag);
         var port = await PortAsync(givenPort, cluster, stop);
@@ -70,7 +72,13 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
 
         // The release validates again under its lock. This check fails before minutes are spent on a build.
         var isNameChosen = request.Name is not null && !request.IsCommit;
-        if (!isNameChosen) await RenameGuard.RequireNoRenameAsync(store, request.Directory, stop);
+        if (!isNameChosen)
+        {
+            // A remote names its app, and CI pushes one repository to several.
+            var compared = request.Push is null ? origin : null;
+            await RenameGuard.RequireNoRenameAsync(store, request.Directory, compared, stop);
+        }
+
         await AppRollout.ValidateAsync(store, app, stop);
         await DatabaseProvisioner.ValidateAsync(store, app, null, stop);
         if (isDryRun)

@@ -129,7 +129,10 @@ internal sealed class RemoteHelper(
         if (_isDryRun) flags.Add("--dry-run");
         var commit = await repository.ResolveAsync(source, stop);
         flags.Add($"--commit={await repository.DescribeAsync(commit, stop)}");
-        var push = new GitPush(commit, isForced, await repository.GitDirectoryAsync(stop));
+        var push = new GitPush(commit, isForced, await repository.GitDirectoryAsync(stop))
+        {
+            Subdirectory = string.Join('/', directory.Split('/', '\\').Where(name => name is not ("" or "."))),
+        };
         flags.Add($"{GitPush.Flag}={push}");
         var scratch = StagingDirectory.Create("controlplane-push-");
         try

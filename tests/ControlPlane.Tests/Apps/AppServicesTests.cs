@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Apps.Databases;
+using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Settings;
@@ -76,16 +77,28 @@ public sealed class AppServicesTests : IDisposable
     {
         var renamed = Store with { Name = "store" };
         await CommitAsync(App("name: shop"));
-        await RenameGuard.RequireNoRenameAsync(renamed, _root, Stop);
-        await CommitAsync(App($"name: shop\n{Postgres}"), number: 2);
-        await RenameGuard.RequireNoRenameAsync(Store, _root, Stop);
-        await RenameGuard.RequireNoRenameAsync(renamed, "/home/unrelated", Stop);
-        foreach (var directory in (string[])[_root, "/home/shop"])
+        await RenameGuard.RequireNoRenameAsync(renamed, _root, null, Stop);
+        var flags = new Dictionary<string, string> { [DeployFlags.Origin] = "abc/api" };
+        await CommitAsync(App($"name: shop\n{Postgres}") with { Flags = flags }, number: 2);
+        await RenameGuard.RequireNoRenameAsync(Store, _root, "abc/api", Stop);
+        await RenameGuard.RequireNoRenameAsync(renamed, "/home/unrelated", "abc/web", Stop);
+        foreach (var (directory, origin) in ((string, string?)[])[(_root, null), ("/shop", null), ("/ci", "abc/api")])
         {
             var error = await Assert.ThrowsAsync<UserException>(
-                () => RenameGuard.RequireNoRenameAsync(renamed, directory, Stop));
+                () => RenameGuard.RequireNoRenameAsync(renamed, directory, origin, Stop));
             Assert.Contains("Set `name: shop`", error.Message);
         }
+    }
+
+    [Fact]
+    public void A_change_of_hosts_that_the_next_deploy_would_undo_is_rejected()
+    {
+        AppDomains.RequireKeptByDeploy(App("name: shop") with { Hosts = ["a.test", "b.test"] });
+        var declared = App("hosts: [a.test]");
+        AppDomains.RequireKeptByDeploy(declared with { Hosts = ["a.test"] });
+        var error = Assert.Throws<UserException>(
+            () => AppDomains.RequireKeptByDeploy(declared with { Hosts = ["a.test", "b.test"] }));
+        Assert.Contains("`hosts: [a.test, b.test]`", error.Message);
     }
 
     [Fact]
