@@ -29,6 +29,9 @@ internal sealed record ExecSettings(
     public static ExecSettings? Load(string stem) => !File.Exists(FileOf(stem)) ? null
         : JsonSerializer.Deserialize(File.ReadAllBytes(FileOf(stem)), ExecSettingsJson.Default.ExecSettings);
 
+    /// <summary>Call it once the run has exited.</summary>
+    public static void Delete(string stem) => File.Delete(FileOf(stem));
+
     private static string FileOf(string stem) => stem + ".exec";
 }
 

@@ -173,6 +173,7 @@ internal sealed class NativeContainers(
         RunCgroups.Of(stem).Remove();
         try
         {
+            ExecSettings.Delete(stem);
             RecursiveDelete.Delete(stem + RootSuffix);
         }
         catch (IOException)

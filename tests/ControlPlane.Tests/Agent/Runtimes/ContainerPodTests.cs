@@ -218,6 +218,24 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
+    public async Task A_finished_pod_leaves_no_copy_of_its_Secret_on_the_node()
+    {
+        await using var agent = await StartAsync();
+        agent.Api.Create(Secret.Resource,
+            Given.Parse("{'metadata':{'name':'login','namespace':'default'},'data':{'KEY':'aHVudGVyMg=='}}"));
+        agent.Api.AddPod("reader", ImagePod("echo ${#KEY}",
+            main => main["envFrom"] = new JsonArray(Given.Parse("{'secretRef':{'name':'login'}}"))));
+
+        await agent.UntilAsync("reader", "Succeeded");
+
+        Assert.Equal("7\n", agent.Log("reader"));
+        var files = Directory.GetFiles($"{agent.Data}/pods", "*", SearchOption.AllDirectories);
+        Assert.DoesNotContain(files, file => new FileInfo(file).Length > 0
+            && File.ReadAllText(file) is var text && (text.Contains("hunter2") || text.Contains("aHVudGVyMg")));
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_hostile_image_cannot_reach_the_host_during_startup()
     {
         await using var agent = await StartAsync();
