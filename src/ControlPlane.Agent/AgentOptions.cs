@@ -132,6 +132,9 @@ public sealed record AgentOptions
     /// <summary>Whether to route to other nodes' pods at once, instead of when a pod first needs that.</summary>
     public bool AlwaysRoutes { get; init; }
 
+    /// <summary>Whether load balancers and node ports are open only on loopback, as in <c>dev</c>.</summary>
+    public bool PublishesOnLoopback { get; init; }
+
     /// <summary>Used by <see cref="AgentHost.ShutDownAsync"/>.</summary>
     public ShutdownLimits ShutdownLimits { get; init; } = new();
 

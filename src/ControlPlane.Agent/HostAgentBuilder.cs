@@ -107,8 +107,10 @@ internal sealed class HostAgentBuilder(
         var journal = components.Add(new PodEventRecorder(_client, _time, name, _logger));
         var sources = CreateSourceReader(journal);
 
-        var network = components.Add(
-            new HostNetworking(_data, IPAddress.Parse(_address), name, journal, _time, _logger));
+        var network = components.Add(new HostNetworking(_data, IPAddress.Parse(_address), name, journal, _time, _logger)
+        {
+            PublishesOnLoopback = options.PublishesOnLoopback,
+        });
         if (options.AlwaysRoutes) network.RequireRoutes();
         components.Add(new NetworkController(_client, network, tasks, _time, options.Random, _logger));
 
@@ -239,7 +241,7 @@ internal sealed class HostAgentBuilder(
 
     private CachingSourceReader CreateSourceReader(IPodEventRecorder journal)
     {
-        string CacheOf(Pod pod) => Path.Combine(PodDirectory.Root(_data), pod.Metadata.Uid, "sources");
+        string CacheOf(Pod pod) => new PodDirectory(_data, pod.Metadata.Uid).Sources;
         bool HasRun(Pod pod) => new PodDirectory(_data, pod.Metadata.Uid).HasRun();
         return new(new ApiSourceReader(_client), CacheOf, _time)
         {

@@ -7,7 +7,7 @@ namespace ControlPlane.Platform;
 internal static class KernelProbe
 {
     // The discard port. A reset is as good a response as a connection, and unlike a ping it needs no privilege.
-    private const int Port = 9;
+    public const int Port = 9;
 
     /// <summary>Sends one SYN to an IPv4 address. Returns false only if nothing comes back in time.</summary>
     public static async Task<bool> RespondsAsync(

@@ -67,6 +67,9 @@ internal sealed class HostNetworking(
 
     public IPAddress NodeAddress { get; } = nodeAddress;
 
+    /// <inheritdoc cref="AgentOptions.PublishesOnLoopback"/>
+    public bool PublishesOnLoopback { get; init; }
+
     public NodeBudgets Budgets { get; } = new(new NetworkCache(data));
 
     /// <inheritdoc cref="WireGuardLink.PublicKey"/>
@@ -267,7 +270,8 @@ internal sealed class HostNetworking(
             throw new PodSandboxException($"this node has no spec.podCIDR; {ClusterRanges.ExhaustedRemedy}");
         }
 
-        Policies.RequireUnselected(pod, "it gives pods no network of their own; run the agent as root on the host");
+        Policies.RequireUnselected(pod,
+            "it gives pods no network of their own. Run it as root on the host, as with `sudo controlplane dev`");
         _warning = "Pods share the host's network, so their ports can conflict. "
             + $"The agent cannot create network namespaces: {_networks.UnsupportedReason}.";
         if (isFirst) journal.RecordEvent(pod, container, "Warning", "NetworkMissing", _warning);
@@ -438,14 +442,18 @@ internal sealed class HostNetworking(
     }
 
     private ServiceTable TableOf(IReadOnlyList<Service> services, IReadOnlyList<EndpointSlice> slices,
-        Action<Service, Exception> onFailure) =>
-        ServiceTable.Of(services, slices, name, Budgets, onFailure, _confinesNodePorts ? NodeAddress : null);
+        Action<Service, Exception> onFailure)
+    {
+        var confinedTo = _confinesNodePorts ? NodeAddress : null;
+        var table = ServiceTable.Of(services, slices, name, Budgets, onFailure, confinedTo);
+        return PublishesOnLoopback ? table with { Rules = PublishedAddresses.OnLoopback(table.Rules) } : table;
+    }
 
     private void ApplyLoadBalancers(IPNetwork range)
     {
         var rules = _loadBalancers.ToBuilder();
         if (_floatingApi is not null) rules.Add(_floatingApi);
-        if (_floatingAddress is { } ip) rules.AddRange(_loadBalancers.Select(one => one with { Address = ip }));
+        if (_floatingAddress is { } ip) rules.AddRange(PublishedAddresses.OnFloating(_loadBalancers, ip));
         _rules.Set("load-balancers", range, rules.ToImmutable());
     }
 

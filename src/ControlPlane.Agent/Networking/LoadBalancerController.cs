@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.Services;
@@ -24,12 +25,15 @@ internal sealed class LoadBalancerController(
 
     private readonly ResourceKey _node = new(Node.Resource, null, network.NodeName);
 
+    private IPAddress Address =>
+        network.PublishesOnLoopback ? PublishedAddresses.LoopbackBalancer : network.NodeAddress;
+
     /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         await using var group = new InformerGroup(client, time);
         await using var ports = new LoadBalancerPorts(network.IsForwarded, network.Cache, time, logger);
-        await using var health = new HealthCheckPorts(network.NodeAddress, network.NodeName, time, logger);
+        await using var health = new HealthCheckPorts(Address, network.NodeName, time, logger);
         try
         {
             // Until the first LoadBalancer exists, this is the only watch.
@@ -77,6 +81,11 @@ internal sealed class LoadBalancerController(
             .OrderBy(service => service.Metadata.CreationTimestamp)
             .Select(one => new ServiceDnatRules(one, byService[NameOf(one)], network.NodeName, network.NodeAddress));
         var wanted = WithinBudgets([.. all], network.Budgets, ports, problems);
+        if (network.PublishesOnLoopback)
+        {
+            wanted = wanted.ConvertAll(one => (one.Service, PublishedAddresses.OnLoopback(one.Rules).ToList()));
+        }
+
         var errors = await ports.SetAsync([.. wanted.Select(one => (NameOf(one.Service), one.Rules))]);
         foreach (var (service, _) in wanted)
         {
@@ -120,8 +129,15 @@ internal sealed class LoadBalancerController(
     private async Task PublishAsync(Node node, List<ObjectName> exposed, CancellationToken cancellationToken)
     {
         var value = exposed.Count == 0 ? null : string.Join(',', exposed);
-        if (value == node.Metadata.Annotations?.GetValueOrDefault(ExposedStatus.NodeAnnotation)) return;
-        var annotations = new JsonObject { [ExposedStatus.NodeAnnotation] = value };
+        var address = value is not null && network.PublishesOnLoopback ? $"{Address}" : null;
+        var published = node.Metadata.Annotations;
+        if (value == published?.GetValueOrDefault(ExposedStatus.NodeAnnotation)
+            && address == published?.GetValueOrDefault(ExposedStatus.AddressAnnotation)) return;
+        var annotations = new JsonObject
+        {
+            [ExposedStatus.NodeAnnotation] = value,
+            [ExposedStatus.AddressAnnotation] = address,
+        };
         var patch = new JsonObject { ["metadata"] = new JsonObject { ["annotations"] = annotations } };
         await client.MergePatchAsync(_node, patch, cancellationToken);
     }

@@ -115,12 +115,6 @@ internal static class ClusterFeatureWarnings
                 + "Service of type NodePort");
         }
 
-        var exposure = FloatingAddress.ExposureOf(request.View.Settings().FloatingAddress);
-        if (exposure is not null && !spec.Texts("loadBalancerSourceRanges").Any())
-        {
-            request.Warnings.Add($"spec.type: {exposure}");
-        }
-
         var ofMetalLb = request.Object.Object("metadata", "annotations")?.Select(pair => pair.Key)
             .FirstOrDefault(key => key.Split('/')[0] is "metallb.io" or "metallb.universe.tf");
         if (ofMetalLb is not null)
@@ -129,9 +123,9 @@ internal static class ClusterFeatureWarnings
                 + "it to MetalLB, set spec.loadBalancerClass");
         }
 
-        if (spec.Has("loadBalancerIP"))
+        if (spec.TextOrNull("loadBalancerIP") is { } wanted && wanted != request.View.Settings().FloatingAddress)
         {
-            request.Warnings.Add("spec.loadBalancerIP: has no effect: the Service gets the addresses of the nodes");
+            request.Warnings.Add("spec.loadBalancerIP: has no effect: it can name only the floating address");
         }
     }
 

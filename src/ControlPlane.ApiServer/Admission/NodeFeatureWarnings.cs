@@ -25,13 +25,20 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
     public void Add(JsonObject document, ResourceDescriptor resource)
     {
         foreach (var (path, pod) in WorkloadTemplates.Of(document, resource)) CheckPod(pod, path);
-        if (resource is { Plural: "networkpolicies", Group: "networking.k8s.io" }) Require("spec", PodNetwork);
+        if (resource is { Plural: "networkpolicies", Group: "networking.k8s.io" }) CheckPolicy();
         if (resource.Group != "") return;
         if (resource.Plural == "services") CheckService(document);
         else if (resource.Plural == "pods") CheckPod(document, null);
     }
 
     public bool AreAllRootless() => !AnyNode(node => !node.IsRootless);
+
+    private void CheckPolicy()
+    {
+        if (AnyNode(PodNetwork.IsMetBy)) return;
+        warnings.Add($"spec: cannot be enforced: {PodNetwork.UnmetReason}. The containers that it selects do not "
+            + "start, and host processes ignore it");
+    }
 
     private void CheckService(JsonObject service)
     {

@@ -116,6 +116,7 @@ internal static class DevCommand
             {
                 Logger = log.For("agent"),
                 HiddenDirectories = [.. files.Private],
+                PublishesOnLoopback = true,
             };
             var agents = new List<AgentHost> { new(AgentCommand.Configure(own, given)) };
             if (simulatedConnector is not null)

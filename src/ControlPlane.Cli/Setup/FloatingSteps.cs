@@ -2,7 +2,6 @@ using ControlPlane.Agent;
 using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Cli.Runtime;
 
 namespace ControlPlane.Cli.Setup;
@@ -34,7 +33,6 @@ internal sealed class FloatingSteps(NetworkSteps network, Cluster cluster, Termi
             throw new UserException($"--floating-address {wanted}: {obstacle}");
         }
 
-        await WarnOfExposureAsync(wanted, stop);
         await network.SetAsync(ClusterFeature.Key, FloatingAddress.Setting, wanted, stop);
         terminal.Out.WriteLine("Waiting for the floating address …");
         var reports = await ReadStableReportsAsync(wanted, timeout, stop);
@@ -51,18 +49,6 @@ internal sealed class FloatingSteps(NetworkSteps network, Cluster cluster, Termi
         }
 
         terminal.Out.WriteLine($"Floating address: {wanted}, held by {holders[0]}. Point your DNS names at it");
-    }
-
-    private async Task WarnOfExposureAsync(string address, CancellationToken stop)
-    {
-        if (FloatingAddress.ExposureOf(address) is not { } exposure) return;
-        terminal.Error.WriteLine($"warning: {exposure}");
-        foreach (var service in await cluster.Client.ListAsync<Service>(ListQuery.All, stop))
-        {
-            if (!service.UsesDefaultLoadBalancer || service.Spec.LoadBalancerSourceRanges is [_, ..]) continue;
-            var name = $"{service.Metadata.Namespace}/{service.Metadata.Name}";
-            terminal.Error.WriteLine($"warning: service {name} is open on {address}");
-        }
     }
 
     private async Task<string?> FindObstacleAsync(string address, CancellationToken stop)

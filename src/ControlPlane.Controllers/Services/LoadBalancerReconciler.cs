@@ -20,8 +20,8 @@ public sealed class LoadBalancerReconciler : IReconciler<Service>
         var name = new ObjectName(resource.Metadata.Namespace, resource.Metadata.Name);
         var addresses = (resource.UsesDefaultLoadBalancer ? world.All<Node>() : [])
             .Where(node => ServicesOn(node).Contains(name) && node.IsReady)
-            .SelectMany(node => node.Status.Addresses.Where(address => address.Type == "InternalIP").Take(1))
-            .Select(address => new LoadBalancerIngress(address.Address)).Distinct().ToList();
+            .Select(AddressOf).OfType<string>()
+            .Select(address => new LoadBalancerIngress(address)).Distinct().ToList();
         if (addresses.Count > 0 && FloatingAddressOf(resource, name, world) is { } shared) addresses = [new(shared)];
         if (addresses.Count == 0 && !HasOurStatus(resource)) return new();
         var conditions = resource.Status?.Conditions?.ToList() ?? [];
@@ -43,11 +43,16 @@ public sealed class LoadBalancerReconciler : IReconciler<Service>
             new Dictionary<string, string?> { [ExposedStatus.Annotation] = null });
     }
 
+    private static string? AddressOf(Node node) =>
+        node.Metadata.Annotations?.GetValueOrDefault(ExposedStatus.AddressAnnotation)
+        ?? node.Status.Addresses.FirstOrDefault(address => address.Type == "InternalIP")?.Address;
+
     // Any candidate can become the holder, so all must have opened the ports. With `Local`, that changes too often.
     private static string? FloatingAddressOf(Service service, ObjectName name, World world)
     {
         var address = world.Settings.FloatingAddress;
         if (address is null || service.Spec.ExternalTrafficPolicy == "Local") return null;
+        if (!FloatingAddress.Serves(address, service.Spec)) return null;
         var candidates = world.All<Node>().Where(one => one.IsReady && FloatingAddress.CanHold(one, address)).ToList();
         return candidates.Count > 0 && candidates.TrueForAll(node => ServicesOn(node).Contains(name)) ? address : null;
     }

@@ -1,9 +1,11 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Controllers.Ingresses;
 
 namespace ControlPlane.Server.Migrations;
@@ -34,7 +36,35 @@ internal static class ProtectionEffects
         new(_ => true, all => all.Find<IngressView>(AsksForPasswordOverHttp),
             "HTTP is redirected to HTTPS before the password, in a loop behind an untrusted balancer that ends TLS",
             $"set {IngressPolicy.Nginx}ssl-redirect to false where plain HTTP is needed"),
+        new(_ => true, FindConfinedNamespaces,
+            "its pods can no longer reach link-local addresses, such as a cloud's metadata service",
+            $"if they need the host's credentials, annotate it with {LinkLocalAccess.Annotation}=true"),
+        new(_ => true, all => all.Find<Pod>(ListensOnHost),
+            "if its host has a firewall that drops by default, as ufw does, that host's pods reach it only through a "
+            + "Service's cluster IP, like any port of the host", "allow the port for the pod range in that firewall"),
+        new(settings => settings.FloatingAddress is not null,
+            all => all.Find<Service>(service => service.UsesDefaultLoadBalancer
+                && !FloatingAddress.Serves(all.Settings.FloatingAddress!, service.Spec)),
+            "the public floating address no longer serves it",
+            "set its loadBalancerIP to that address, or set loadBalancerSourceRanges"),
     ];
+
+    private static IEnumerable<string> FindConfinedNamespaces(CheckedObjects all)
+    {
+        var labeled = BindingLevelMigration.FindNamespaces(kind => all[kind]).Select(one => one.Name).ToHashSet();
+        var used = all.All<Pod>().Where(pod => pod.IsAlive && !UsesHostNetwork(pod))
+            .Select(pod => pod.Metadata.Namespace).ToHashSet();
+        return all.Find<Namespace>(team => used.Contains(team.Metadata.Name) && !LinkLocalAccess.IsGranted(team)
+            && (labeled.Contains(team.Metadata.Name) || !LinkLocalAccess.IsAllowed(team)));
+    }
+
+    private static bool UsesHostNetwork(Pod pod) =>
+        pod.Spec.HostNetwork == true || pod.Status.PodIP is not null && pod.Status.PodIP == pod.Status.HostIP;
+
+    // Agents do not report whether their host has a firewall, so all candidates are named.
+    private static bool ListensOnHost(Pod pod) => pod.IsAlive && pod.Spec.HostNetwork == true
+        && pod.Spec.Containers.Any(container => container.Ports.Any())
+        && !BuiltInIngress.IsProxyObject(pod.Metadata.Namespace, pod.Metadata.Name);
 
     private static bool AsksForPasswordOverHttp(IngressView ingress) =>
         ingress.Spec.Tls is [_, ..] && IngressPolicy.Of(ingress).BasicAuth is not null

@@ -138,6 +138,25 @@ public sealed class RootlessTests : IAsyncLifetime
     }
 
     [SlowFact]
+    public async Task An_imported_project_starts_only_after_the_command_that_its_pod_names()
+    {
+        using var registry = new FakeRegistry();
+        registry.Add("box", BusyBoxImage.Build());
+        var (server, address) = await registry.ServeAsync();
+        await using var serving = server;
+        await using var dev = await StartDevAsync();
+        File.WriteAllText($"{Home}/compose.yaml",
+            $"services: {{db: {{image: '{address}/box', command: sleep 999, stop_grace_period: 1s}} }}");
+        await RunAsync(await RunAsync(null, "import", "compose.yaml"), "apply", "-f", "-");
+
+        var waiting = await UntilAsync("sudo controlplane dev", "get", "pods", "-o", "json");
+        var remedy = waiting.Split("other hosts with `controlplane ")[1].Split('`')[0];
+        await RunAsync(null, remedy.Split(' '));
+
+        await UntilAsync("Running", "get", "pods");
+    }
+
+    [SlowFact]
     public async Task The_plugin_tutorial_serves_its_page()
     {
         Assert.SkipUnless(File.Exists("/usr/bin/python3"), "python3, which serves the site, is not installed");

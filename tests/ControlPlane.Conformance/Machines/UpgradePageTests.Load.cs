@@ -81,6 +81,9 @@ public sealed partial class UpgradePageTests
             {apiVersion: v1, kind: Namespace, metadata: {name: batch, labels: {controlplane.dev/queue: batch}}}
             """);
         await RunAsync("controlplane user add alice --role edit --namespace batch");
+
+        // Otherwise the upgrade's check would name the namespace, and the page's `setup` would stop.
+        await RunAsync("kubectl annotate namespace batch controlplane.dev/allow-link-local=true");
         await SubmitJobsAsync(140);
     }
 

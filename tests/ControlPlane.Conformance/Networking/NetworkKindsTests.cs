@@ -29,7 +29,7 @@ public sealed class NetworkKindsTests(DevServer server) : IClassFixture<DevServe
             """;
         var applied = await kubectl.RunAsync(["-n", space, "apply", "-f", "-"], Policy);
         Assert.Equal("networkpolicy.networking.k8s.io/db created\n", applied.Output);
-        Assert.Contains("Warning: spec: has no effect: no node runs images as root", applied.Error);
+        Assert.Contains("Warning: spec: cannot be enforced: no node runs images as root", applied.Error);
 
         Assert.Matches(
             @"NAME\s+CLASS\s+HOSTS\s+ADDRESS\s+PORTS\s+AGE\s+web\s+traefik\s+web\.example\.com\s+80\s+\d+s",

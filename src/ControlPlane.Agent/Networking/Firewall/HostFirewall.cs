@@ -8,7 +8,7 @@ namespace ControlPlane.Agent.Networking.Firewall;
 
 /// <summary>
 /// Allows pod traffic through a host firewall whose policy is DROP, as set up by Docker and ufw (ADR 48). A packet must
-/// be accepted by every table, so a rule in the agent's own table would not help.
+/// be accepted by every table, so a rule in the agent's own table would not help. The host's own ports stay closed.
 /// </summary>
 /// <remarks>Operates in the calling thread's network namespace.</remarks>
 internal sealed class HostFirewall
@@ -25,11 +25,10 @@ internal sealed class HostFirewall
     /// <summary>The cluster's pod CIDRs. Changes take effect at the next <see cref="Open"/>.</summary>
     public IReadOnlyList<IPNetwork> ClusterPodCidrs { get; set; } = [IPNetwork.Parse(ClusterNetwork.Pods)];
 
-    private IEnumerable<FirewallAllowRule> AllowRules => ClusterPodCidrs.SelectMany(pods => (FirewallAllowRule[])
-    [
-        new("FORWARD", IsFromPods: true, pods), new("FORWARD", IsFromPods: false, pods),
-        new("INPUT", IsFromPods: true, pods),
-    ]);
+    private IEnumerable<FirewallAllowRule> AllowRules =>
+        from pods in ClusterPodCidrs
+        from traffic in Enum.GetValues<AllowedTraffic>()
+        select new FirewallAllowRule(traffic, pods);
 
     /// <summary>Adds any missing allow rules. Chains whose policy is ACCEPT get none.</summary>
     /// <param name="recheck">If false, only the first call has an effect.</param>
@@ -67,8 +66,9 @@ internal sealed class HostFirewall
         {
             using var socket = NetlinkSocket.ForNetfilter();
             if (NftablesQueries.Tables(socket).Any(NftablesRules.IsTableOfAgent)) return;
-            var own = AllowRules.SelectMany(opening => HandlesOf(socket, opening), (opening, handle) =>
+            var own = AllowRules.SelectMany(opening => HandlesOf(socket, opening.Chain, opening), (opening, handle) =>
                 (opening.Chain, handle)).ToList();
+            own.AddRange(ObsoleteHandles(socket).Select(handle => (FirewallAllowRule.Input, handle)));
             if (own.Count == 0) return;
             var batch = NftablesBatch.Changing(socket, Table);
             foreach (var (chain, handle) in own) batch.RemoveRule(chain, handle);
@@ -88,24 +88,15 @@ internal sealed class HostFirewall
         try
         {
             using var socket = NetlinkSocket.ForNetfilter();
-            missing = [.. AllowRules.Where(opening =>
-                NftablesQueries.DropsByPolicy(socket, Table, opening.Chain) && !HandlesOf(socket, opening).Any())];
-            if (missing.Count == 0) return [];
+            missing = [.. AllowRules.Where(opening => NftablesQueries.DropsByPolicy(socket, Table, opening.Chain)
+                && !HandlesOf(socket, opening.Chain, opening).Any())];
+            var obsolete = ObsoleteHandles(socket);
+            if (missing.Count == 0 && obsolete.Count == 0) return [];
 
-            // Append, so that the administrator's rules take precedence. Use only expressions that iptables can parse:
-            // otherwise it rejects the whole table, which breaks Docker.
+            // Append, so that the administrator's rules take precedence.
             var batch = NftablesBatch.Changing(socket, Table);
-            foreach (var opening in missing)
-            {
-                batch.AddRule(opening.Chain, rule =>
-                {
-                    if (opening.IsFromPods) rule.RequireSource(opening.Pods);
-                    else rule.RequireDestination(opening.Pods);
-                    rule.Count();
-                    rule.Accept();
-                }, opening.Comment);
-            }
-
+            foreach (var one in missing) batch.AddRule(one.Chain, one.WriteTo, one.Comment, one.CompatProtocol);
+            foreach (var handle in obsolete) batch.RemoveRule(FirewallAllowRule.Input, handle);
             batch.Commit();
             return [];
         }
@@ -116,9 +107,16 @@ internal sealed class HostFirewall
         }
     }
 
+    // Agents of 0.7 added the rule of FORWARD to INPUT too, which opened all ports of the host.
+    private List<ulong> ObsoleteHandles(NetlinkSocket socket) =>
+    [
+        .. ClusterPodCidrs.SelectMany(pods =>
+            HandlesOf(socket, FirewallAllowRule.Input, new FirewallAllowRule(AllowedTraffic.FromPods, pods))),
+    ];
+
     // Search the whole rule, since iptables-restore stores the comment in a different attribute.
-    private static IEnumerable<ulong> HandlesOf(NetlinkSocket socket, FirewallAllowRule opening) =>
-        NftablesQueries.Rules(socket, Table, opening.Chain)
+    private static IEnumerable<ulong> HandlesOf(NetlinkSocket socket, string chain, FirewallAllowRule opening) =>
+        NftablesQueries.Rules(socket, Table, chain)
             .Where(rule => rule.Bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(opening.Comment)) >= 0)
             .Select(rule => rule.Handle);
 }

@@ -51,7 +51,7 @@ internal static class LegacyFirewall
         int Offset(int listAt, int hook) => BitConverter.ToInt32(info, listAt + hook * sizeof(int));
         int? VerdictOf(int entry) => entry + BitConverter.ToUInt16(entries, entry + TargetOffsetAt) is var target
             && entries[target + 2] == 0 ? BitConverter.ToInt32(entries, target + VerdictAt) : null;
-        var hook = rule.Chain == "INPUT" ? Input : Forward;
+        var hook = rule.Chain == FirewallAllowRule.Input ? Input : Forward;
         var policy = Offset(PoliciesAt, hook);
         if (VerdictOf(policy) != Drop) return false;
         for (var at = 0; at < entries.Length; at += BitConverter.ToUInt16(entries, at + NextOffsetAt))

@@ -40,6 +40,9 @@ internal sealed record DnatRule(IPAddress? Address, byte Protocol, int Port, Imm
     /// <summary>How a LoadBalancer uses the port on this node. Null for other rules.</summary>
     public LoadBalancerUse? PortUse { get; init; }
 
+    /// <summary>A LoadBalancer's <c>loadBalancerIP</c>. Null for other rules.</summary>
+    public string? RequestedAddress { get; init; }
+
     /// <summary>The clients that may connect. If empty, all may.</summary>
     public ImmutableArray<IPNetwork> Sources { get; init; } = [];
 

@@ -64,9 +64,11 @@ internal sealed class NftablesBatch
 
     /// <param name="write">Adds the expressions. Evaluation stops at the first one that does not match.</param>
     /// <param name="comment">Shown by <c>iptables</c> and <c>nft</c>. ASCII, at most 127 characters.</param>
-    public void AddRule(string chain, Action<NetlinkMessage> write, string? comment = null)
+    /// <param name="compatProtocol">The protocol against which the kernel checks a match of iptables.</param>
+    public void AddRule(string chain, Action<NetlinkMessage> write, string? comment = null, byte? compatProtocol = null)
     {
         var rule = Message(1, _table).PutString(2, chain).Nest(4, write);
+        if (compatProtocol is { } protocol) rule.Nest(5, compat => compat.PutBigEndian(1, protocol).PutBigEndian(2, 0));
         if (_ruleCountByBaseChain.TryGetValue(chain, out var count)) _ruleCountByBaseChain[chain] = count + 1;
         if (comment is not null) rule.Put(7, [0, (byte)(comment.Length + 1), .. Encoding.ASCII.GetBytes(comment), 0]);
         AddMessage($"add a rule to {chain}", NewRule, Create | Append, rule);

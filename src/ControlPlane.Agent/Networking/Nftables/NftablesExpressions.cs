@@ -184,6 +184,27 @@ internal static class NftablesExpressions
     /// <summary>Matches packets in conntrack state ESTABLISHED or RELATED.</summary>
     public static void RequireEstablished(this NetlinkMessage rule) => rule.RequireStates(2 | 4);
 
+    /// <summary>Writes <c>-m conntrack --ctstate RELATED,ESTABLISHED,DNAT</c> as iptables does.</summary>
+    public static void RequireEstablishedOrDnatAsIptables(this NetlinkMessage rule)
+    {
+        // xt_conntrack_mtinfo3, from linux/netfilter/xt_conntrack.h.
+        const int sizeBytes = 168, flagsAt = 146, statesAt = 150;
+        const ushort byState = 1, states = 2 | 4 | 128;
+        var info = new byte[sizeBytes];
+        BitConverter.GetBytes(byState).CopyTo(info, flagsAt);
+        BitConverter.GetBytes(states).CopyTo(info, statesAt);
+        rule.AddIptablesMatch("conntrack", revision: 3, info);
+    }
+
+    /// <summary>Writes <c>-p tcp --dport</c> as iptables does. The rule needs a <c>compatProtocol</c>.</summary>
+    public static void RequireTcpPortAsIptables(this NetlinkMessage rule, ushort port)
+    {
+        // xt_tcp, from linux/netfilter/xt_tcpudp.h: the ranges of source and destination ports, and padded flags.
+        ushort[] fields = [0, ushort.MaxValue, port, port, 0, 0, 0, 0];
+        rule.RequireProtocol(DnatRule.Tcp);
+        rule.AddIptablesMatch("tcp", revision: 0, [.. fields.SelectMany(value => BitConverter.GetBytes(value))]);
+    }
+
     /// <summary>Rejects TCP with a reset, which unlike ICMP is not rate-limited.</summary>
     public static void ResetTcp(this NetlinkMessage rule)
     {
@@ -251,6 +272,9 @@ internal static class NftablesExpressions
         const uint goTo = unchecked((uint)-4);
         element.Nest(2, verdict => verdict.PutBigEndian(1, goTo).PutString(2, chain));
     }
+
+    private static void AddIptablesMatch(this NetlinkMessage rule, string name, uint revision, byte[] info) =>
+        rule.Add("match", data => data.PutString(1, name).PutBigEndian(2, revision).Put(3, info));
 
     private static void AddVerdict(this NetlinkMessage rule, uint code) => rule.Add("immediate", data =>
         data.PutBigEndian(1, 0).Nest(2, value => value.Nest(2, verdict => verdict.PutBigEndian(1, code))));

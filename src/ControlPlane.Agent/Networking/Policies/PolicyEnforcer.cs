@@ -4,14 +4,15 @@ using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
 using ControlPlane.Agent.Networking.State;
 using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Networking.Policies;
 
 /// <summary>
-/// Applies NetworkPolicies to this node's pods, from before their first container starts. Until the API responds, it
-/// uses the state cached on disk. Thread-safe.
+/// Applies NetworkPolicies and <see cref="LinkLocalAccess"/> to this node's pods, from before their first container
+/// starts. Until the API responds, it uses the state cached on disk. Thread-safe.
 /// </summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class PolicyEnforcer(
@@ -79,9 +80,10 @@ internal sealed class PolicyEnforcer(
         lock (_lock)
         {
             _localByUid[pod.Metadata.Uid] = PolicyInputs.WithAddress(pod, address);
-            if (isAdopted) return;
+            if (isAdopted && _written is null) return;
             Write();
-            if (Warning is not null) RequireUnselected(pod, "its kernel has no nf_tables; load that module");
+            if (isAdopted || Warning is null) return;
+            RequireUnselected(pod, "its kernel has no nf_tables. Load that module");
         }
     }
 
@@ -92,12 +94,14 @@ internal sealed class PolicyEnforcer(
     {
         lock (_lock)
         {
-            var selecting = (_inputs ??= _cache.Policies)?.Policies.FirstOrDefault(policy =>
+            var selecting = (_inputs ??= _cache.Policies)?.Policies.Where(policy =>
                 policy.Metadata.Namespace == pod.Metadata.Namespace
                 && policy.Spec.PodSelector?.Matches(pod.Metadata.Labels) != false);
-            if (selecting is null) return;
-            throw new ConfigurationMissingException($"the NetworkPolicy {selecting.Metadata.Name} selects this pod, "
-                + $"and node {node} cannot enforce it: {obstacle}, or delete the policy");
+            List<string> names = [.. (selecting ?? []).Select(policy => policy.Metadata.Name)];
+            if (names.Count == 0) return;
+            throw new ConfigurationMissingException($"the NetworkPolicy {names[0]} selects this pod, and node {node} "
+                + $"cannot enforce it: {obstacle}, or leave the pod's ports open to other hosts with `controlplane "
+                + $"delete networkpolicy {string.Join(' ', names)} -n {pod.Metadata.Namespace}`");
         }
     }
 
@@ -114,7 +118,8 @@ internal sealed class PolicyEnforcer(
         lock (_lock)
         {
             if (_isClosed || !_needed.Task.IsCompleted || Warning is not null) return false;
-            if ((_inputs ??= _cache.Policies) is not { Policies.Count: > 0 }) return false;
+            if ((_inputs ??= _cache.Policies) is not { } inputs) return false;
+            if (inputs.Policies.Count == 0 && FindConfined(inputs).Count == 0) return false;
             if ((_canary ?? TableCanary.OfChain(_table, "guard")).IsIntact()) return false;
             if (_written is not null) _written = "";
             Write();
@@ -128,6 +133,7 @@ internal sealed class PolicyEnforcer(
         lock (_lock)
         {
             _inputs = PolicyInputs.Empty;
+            _localByUid.Clear();
             if (_needed.Task.IsCompleted) Write();
             _isClosed = true;
         }
@@ -138,21 +144,32 @@ internal sealed class PolicyEnforcer(
         if (_isClosed || (_inputs ??= _cache.Policies) is not { } inputs) return;
         if (podCidr() is not { } range) return;
         var compiler = new PolicyCompiler(inputs with { Pods = MergeLocalPods(inputs.Pods) }, budgets);
-        var policies = inputs.Policies.Count == 0 ? null : compiler.Compile(node);
+        var confined = FindConfined(inputs);
+        var policies = inputs.Policies.Count == 0 && confined.Count == 0 ? null : compiler.Compile(node);
         Warning = null;
         Oversized = compiler.Oversized;
-        var content = policies is null ? "" : JsonSerializer.Serialize(policies, PolicyJson.Default.Policies);
+        var content = policies is null ? ""
+            : JsonSerializer.Serialize(policies, PolicyJson.Default.Policies) + string.Join(',', confined);
         if (content == _written) return;
         try
         {
-            _canary = PolicyTable.Write(_table, range, policies);
+            _canary = PolicyTable.Write(_table, range, policies, confined);
             _written = content;
         }
         catch (NetlinkException rejection) when (rejection.IsPermanent && _written is null)
         {
-            if (policies is null) return;
+            // Without nf_tables there is no masquerading either, so pods reach nothing outside the cluster.
+            if (inputs.Policies.Count == 0) return;
             Warning = $"NetworkPolicies are not enforced, because they need nf_tables: {rejection.Message}.";
         }
+    }
+
+    // A pod can arrive before its namespace, and is confined until then.
+    private List<IPAddress> FindConfined(PolicyInputs inputs)
+    {
+        var allowed = inputs.Namespaces.Where(LinkLocalAccess.IsAllowed).Select(one => one.Metadata.Name).ToHashSet();
+        var confined = _localByUid.Values.Where(pod => !allowed.Contains(pod.Metadata.Namespace ?? ""));
+        return [.. confined.Select(pod => ApiAddresses.Address(pod.Status.PodIP)!).Distinct()];
     }
 
     // The agent knows the addresses of its pods before the API does, and the API knows their current labels.

@@ -1,4 +1,5 @@
 using System.Net;
+using ControlPlane.Agent.Networking.Dns;
 using ControlPlane.Agent.Networking.Firewall;
 using ControlPlane.Agent.Networking.Netlink;
 using ControlPlane.Agent.Networking.Nftables;
@@ -9,18 +10,23 @@ namespace ControlPlane.Agent.Networking.Policies;
 /// <summary>
 /// Writes the nftables table that enforces NetworkPolicies. Its chains run after DNAT, so they see the addresses and
 /// ports of pods instead of Services. Each direction has its own base chain, and a packet must pass both.
+/// It also closes link-local addresses to some pods (ADR 284).
 /// </summary>
 internal static class PolicyTable
 {
-    private const string Allow = "allow", FromPod = "from-pod";
+    private const string Allow = "allow", FromPod = "from-pod", ToLinkLocal = "to-link-local", Confined = "confined";
+
+    private static readonly IPNetwork LinkLocal = new(new IPAddress([169, 254, 0, 0]), 16);
 
     public static string NameOf(string data) => $"{NftablesRules.TableOf(data)}-policy";
 
     /// <summary>Replaces the table atomically.</summary>
     /// <param name="policies">Null removes the table.</param>
+    /// <param name="confined">The local pods that must not reach link-local addresses.</param>
     /// <returns>Null if the table was removed.</returns>
     /// <exception cref="NetlinkException">The update failed and the table is unchanged.</exception>
-    public static TableCanary? Write(string table, IPNetwork podCidr, List<CompiledPolicy>? policies)
+    public static TableCanary? Write(
+        string table, IPNetwork podCidr, List<CompiledPolicy>? policies, List<IPAddress> confined)
     {
         using var socket = NetlinkSocket.ForNetfilter();
         var batch = NftablesBatch.Replacing(socket, table);
@@ -30,6 +36,7 @@ internal static class PolicyTable
             batch.AddChain(Allow);
             batch.AddRule(Allow, rule => rule.Accept());
             AddSpoofingGuard(batch, podCidr);
+            if (confined.Count > 0) AddLinkLocalGuard(batch, confined);
             AddPods(batch, "egress", policies.FindAll(policy => policy.IsEgress), isEgress: true);
             AddPods(batch, "ingress", policies.FindAll(policy => !policy.IsEgress), isEgress: false);
 
@@ -68,6 +75,31 @@ internal static class PolicyTable
                 rule.Jump(FromPod);
             });
         }
+    }
+
+    // Some clouds serve DNS at their metadata address, and a pod can use the host's resolvers.
+    private static void AddLinkLocalGuard(NftablesBatch batch, List<IPAddress> pods)
+    {
+        batch.AddSet(Confined, NftablesExpressions.AddressType, sizeof(uint),
+            pods.ConvertAll(pod => pod.GetAddressBytes()));
+        batch.AddChain(ToLinkLocal);
+        foreach (var protocol in (ReadOnlySpan<byte>)[DnatRule.Tcp, DnatRule.Udp])
+        {
+            batch.AddRule(ToLinkLocal, rule =>
+            {
+                rule.RequirePorts(protocol, ClusterResolver.Port, ClusterResolver.Port);
+                rule.Accept();
+            });
+        }
+
+        batch.AddRule(ToLinkLocal, rule => rule.Drop());
+        batch.AddRule("guard", rule =>
+        {
+            rule.RequireDestination(LinkLocal);
+            rule.RequireAddressIn(isSource: true, Confined);
+            rule.RequireNewConnection();
+            rule.Jump(ToLinkLocal);
+        });
     }
 
     private static void AddHook(NftablesBatch batch, NetfilterHook hook, string direction, bool isEgress)

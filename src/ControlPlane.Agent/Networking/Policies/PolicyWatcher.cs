@@ -23,8 +23,9 @@ internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enfor
         await using var group = new InformerGroup(client, time);
         await enforcer.WhenNeeded.WaitAsync(cancellationToken);
         var policies = group.Watch(NetworkPolicyView.Resource);
+        var namespaces = group.Watch(Namespace.Resource);
         await group.WhenSynced(cancellationToken);
-        Informer? pods = null, namespaces = null;
+        Informer? pods = null;
         while (true)
         {
             var isActive = policies.Cache.Count > 0;
@@ -32,19 +33,18 @@ internal sealed class PolicyWatcher(IResourceClient client, PolicyEnforcer enfor
             {
                 pods = group.Watch(CompactQuery.PolicyPeers,
                     change => RelevantPartOf(change.Old) != RelevantPartOf(change.New));
-                namespaces = group.Watch(Namespace.Resource);
                 await group.WhenSynced(cancellationToken);
             }
             else if (!isActive && pods is not null)
             {
                 await group.StopAsync(pods);
-                await group.StopAsync(namespaces!);
-                pods = namespaces = null;
+                pods = null;
             }
 
             var started = time.GetTimestamp();
-            var isApplied = TryApply(() => !isActive ? PolicyInputs.Empty : new(policies.Views<NetworkPolicyView>(),
-                [.. pods!.Views<Pod>().Select(PolicyInputs.Trim).OfType<Pod>()], namespaces!.Views<Namespace>()));
+            var isApplied = TryApply(() => new PolicyInputs(isActive ? policies.Views<NetworkPolicyView>() : [],
+                [.. (pods?.Views<Pod>() ?? []).Select(PolicyInputs.Trim).OfType<Pod>()],
+                namespaces.Views<Namespace>()));
             var pause = time.GetElapsedTime(started) * PauseFactor;
             await Task.Delay(pause < RetryInterval ? pause : RetryInterval, time, cancellationToken);
             await group.WaitAsync(isApplied ? null : RetryInterval, cancellationToken);

@@ -161,6 +161,7 @@ internal sealed class ServiceDnatRules
             IsPortOfHost = entry.IsNodePort,
             IsClusterIp = entry.IsClusterIp,
             PortUse = PortUseOf(entry),
+            RequestedAddress = _nodeAddress is null ? null : Service.Spec.LoadBalancerIP,
         };
     }
 

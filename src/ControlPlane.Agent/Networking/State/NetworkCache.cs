@@ -38,6 +38,7 @@ internal sealed class NetworkCache(string data)
         {
             PortUse = LoadBalancerUse.Proxied,
             IsSticky = rule.Flag("sticky") == true,
+            RequestedAddress = rule.TextOrNull("requested"),
             Sources = [.. rule.Texts("sources").Select(text => IPNetwork.Parse(text))],
         }).ToList()) ?? [];
 
@@ -108,6 +109,7 @@ internal sealed class NetworkCache(string data)
             ["protocol"] = rule.Protocol,
             ["port"] = rule.Port,
             ["sticky"] = rule.IsSticky,
+            ["requested"] = rule.RequestedAddress,
             ["targets"] = new JsonArray([.. rule.Targets.Select(target => $"{target}")]),
             ["sources"] = new JsonArray([.. rule.Sources.Select(source => $"{source}")]),
         })]));

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
@@ -23,8 +24,12 @@ internal static class FloatingAddress
     public static bool CanHold(Node node, string? address) =>
         IsCandidate(node) && FloatingReport.Of(node) is { Error: null } report && report.Address == address;
 
-    /// <summary>Returns the warning about LoadBalancer Services, or null unless the address is public.</summary>
-    public static string? ExposureOf(string? address) => address is null || !PrivateRanges.IsPublic(address) ? null
-        : $"the floating address {address} is public, so anyone reaches the ports of LoadBalancer Services; "
-            + "set loadBalancerSourceRanges, to 0.0.0.0/0 if that is intended";
+    /// <summary>Returns whether the address serves a LoadBalancer. A public one does so only on request.</summary>
+    /// <param name="requested">The Service's <c>loadBalancerIP</c>.</param>
+    public static bool Serves(string address, string? requested, bool hasSourceRanges) =>
+        hasSourceRanges || requested == address || !PrivateRanges.IsPublic(address);
+
+    /// <inheritdoc cref="Serves(string, string?, bool)"/>
+    public static bool Serves(string address, ServiceSpec spec) =>
+        Serves(address, spec.LoadBalancerIP, spec.LoadBalancerSourceRanges is [_, ..]);
 }

@@ -19,6 +19,9 @@ public sealed record ExposedStatus(LoadBalancerStatus? LoadBalancer = null)
     /// </summary>
     public const string NodeAnnotation = "controlplane.dev/load-balancers";
 
+    /// <summary>The Node annotation with the address of those Services, if that is not the node's own.</summary>
+    internal const string AddressAnnotation = "controlplane.dev/load-balancer-address";
+
     /// <summary>The condition of a Service whose addresses the built-in controller wrote, and may clear.</summary>
     public const string ServedCondition = "controlplane.dev/Served";
 

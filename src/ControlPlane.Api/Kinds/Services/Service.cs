@@ -97,6 +97,9 @@ public sealed record ServiceSpec
     /// <summary>The third-party controller of a LoadBalancer, or null for the built-in one.</summary>
     public string? LoadBalancerClass { get; init; }
 
+    /// <summary>The address that a LoadBalancer asks for. Only the cluster's floating address has an effect.</summary>
+    public string? LoadBalancerIP { get; init; }
+
     /// <summary>The CIDRs of the clients that may use the load balancer. If null or empty, all may.</summary>
     public IReadOnlyList<string>? LoadBalancerSourceRanges { get; init; }
 }

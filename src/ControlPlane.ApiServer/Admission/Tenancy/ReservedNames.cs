@@ -85,6 +85,7 @@ internal static class ReservedNames
         new(Node.Resource, PodEncryption.KeyAnnotation, ReservedFor.Agent),
         new(Node.Resource, FloatingReport.Annotation, ReservedFor.Agent),
         new(Node.Resource, ExposedStatus.NodeAnnotation, ReservedFor.Agent),
+        new(Node.Resource, ExposedStatus.AddressAnnotation, ReservedFor.Agent),
         new(Node.Resource, RevocableCapacity.Annotation, ReservedFor.Agent),
     ];
 

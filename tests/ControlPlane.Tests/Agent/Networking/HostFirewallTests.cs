@@ -1,4 +1,6 @@
 using System.Diagnostics;
+using System.Net;
+using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networking.Firewall;
 using ControlPlane.Agent.Networking.Links;
@@ -15,11 +17,14 @@ namespace ControlPlane.Tests.Agent.Networking;
 [Collection(ImageSupport.OneAtATime)]
 public sealed class HostFirewallTests
 {
-    private const string Opened = """
+    private const string Translated = "-m conntrack --ctstate RELATED,ESTABLISHED,DNAT";
+    private const string Opened = $"""
         -P INPUT DROP
         -P FORWARD DROP
         -P OUTPUT ACCEPT
-        -A INPUT -s 10.244.0.0/16 -m comment --comment controlplane-from-pods -j ACCEPT
+        -A INPUT -s 10.244.0.0/16 {Translated} -m comment --comment controlplane-services -j ACCEPT
+        -A INPUT -s 10.244.0.0/16 -p icmp -m comment --comment controlplane-pings -j ACCEPT
+        -A INPUT -s 10.244.0.0/16 -p tcp -m tcp --dport 9 -m comment --comment controlplane-probes -j ACCEPT
         -A FORWARD -d 169.254.169.254/32 -j DROP
         -A FORWARD -s 10.244.0.0/16 -m comment --comment controlplane-from-pods -j ACCEPT
         -A FORWARD -d 10.244.0.0/16 -m comment --comment controlplane-to-pods -j ACCEPT
@@ -71,6 +76,35 @@ public sealed class HostFirewallTests
         firewall.Open(recheck: true);
         Assert.Null(firewall.Warning);
     });
+
+    [Fact]
+    public void A_pod_reaches_a_port_of_its_host_only_through_a_Service_also_after_an_upgrade()
+    {
+        Assert.SkipWhen(TestImage.FindBinary("iptables-nft") is null, "iptables is not installed");
+        GuardedNode.Run(node =>
+        {
+            var port = new IPEndPoint(node.Host.Address, 5000);
+            var service = new IPEndPoint(IPAddress.Parse(GuardedNode.ClusterIp), 1);
+            node.Rules.Set("services", GuardedNode.PodCidr, [new(service.Address, DnatRule.Udp, 1, [port])]);
+            Shell("iptables-nft -P INPUT DROP; iptables-nft -A INPUT -s 10.244.0.0/16 -m comment --comment "
+                + "controlplane-from-pods -j ACCEPT");
+            using var server = GuardedNode.Bind(node.Host, ProtocolType.Udp, port.Port);
+
+            new HostFirewall().Open(recheck: false);
+
+            using var client = GuardedNode.Bind(node.Pod, ProtocolType.Udp);
+            client.SendTo([0], port);
+            client.SendTo([1], service);
+            var received = new byte[1];
+            server.Receive(received);
+            Assert.Equal([1], received);
+
+            using var probe = GuardedNode.Bind(node.RemotePod, ProtocolType.Tcp);
+            var reset = Assert.ThrowsAny<SocketException>(
+                () => probe.Connect(GuardedNode.PodCidr.BaseAddress, KernelProbe.Port));
+            Assert.Equal(SocketError.ConnectionRefused, reset.SocketErrorCode);
+        });
+    }
 
     private static void InOwnNetwork(string variant, Action test)
     {

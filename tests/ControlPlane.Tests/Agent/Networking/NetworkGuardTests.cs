@@ -1,9 +1,14 @@
+using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Networking.Links;
 using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Networking.Policies;
 using ControlPlane.Agent.Networking.Services;
 using ControlPlane.Agent.Networking.State;
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Harness;
 using static ControlPlane.Tests.Agent.Networking.GuardedNode;
@@ -101,6 +106,91 @@ public sealed class NetworkGuardTests
         node.Rules.Repair();
         Check(arrives: true, node.Gateway, target, server, node, source: "10.244.200.1");
     });
+
+    [Theory]
+    [InlineData("baseline", null, 80, false)]
+    [InlineData("restricted", "false", 80, false)]
+    [InlineData("unknown", null, 80, false)]
+    [InlineData("baseline", null, 53, true)]
+    [InlineData("baseline", "true", 80, true)]
+    [InlineData("privileged", null, 80, true)]
+    [InlineData(null, null, 80, true)]
+    public void A_pod_reaches_a_link_local_mock_only_if_its_namespace_may(
+        string? level, string? annotation, int port, bool arrives) => Run(node =>
+    {
+        using var scratch = new Scratch();
+        var data = scratch.DirectoryPath;
+        var mock = node.AddHost("mock", Inside, "169.254.77.7");
+        var metadata = new ObjectMeta
+        {
+            Name = level == "unknown" ? "another" : "team",
+            Labels = MapOf("pod-security.kubernetes.io/enforce", level),
+            Annotations = MapOf(LinkLocalAccess.Annotation, annotation),
+        };
+        PolicyEnforcer NewEnforcer() => new(data, "n", new NodeBudgets(new(data)), () => PodCidr, TimeProvider.System);
+        NewEnforcer().Set(new([], [], [new Namespace { Metadata = metadata }]));
+        using var server = Listen(mock, ProtocolType.Udp, port);
+
+        // As after a reboot without servers.
+        var pod = new Pod { Metadata = new() { Namespace = "team", Uid = "a" } };
+        NewEnforcer().AddPod(pod, node.Pod.Address, isAdopted: false);
+
+        using var client = Bind(node.Pod, ProtocolType.Udp);
+        using var marker = Bind(node.Host, ProtocolType.Udp);
+        client.SendTo([1], new IPEndPoint(mock.Address, port));
+        if (!arrives) marker.SendTo([0], new IPEndPoint(mock.Address, port));
+        var received = new byte[1];
+        server.Receive(received);
+        Assert.Equal(arrives, received is [1]);
+
+        static ImmutableDictionary<string, string>? MapOf(string key, string? value) =>
+            value is null ? null : ImmutableDictionary<string, string>.Empty.Add(key, value);
+    });
+
+    [Fact]
+    public void On_loopback_only_the_host_reaches_a_load_balancer_and_a_node_port() => Run(node =>
+    {
+        var rule = new DnatRule(null, DnatRule.Udp, 30_053, [new(node.Pod.Address, 53)]);
+        node.Rules.Set("services", PodCidr, PublishedAddresses.OnLoopback(
+        [
+            rule with { IsPortOfHost = true },
+            rule with { Address = node.Host.Address, Port = 9000, PortUse = LoadBalancerUse.Proxied },
+        ]));
+        PodNetworks.AllowLoopback("cp0");
+        using var server = Listen(node.Pod, ProtocolType.Udp, 53);
+
+        Check(arrives: true, node.Host, "127.0.0.1:30053", server, node);
+        Check(arrives: true, node.Host, "127.0.0.2:9000", server, node);
+        Check(arrives: false, node.Neighbor, $"{Inside}:30053", server, node);
+        Check(arrives: false, node.Neighbor, $"{Inside}:9000", server, node);
+    });
+
+    [Theory]
+    [InlineData("10.0.0.9", null, null, true)]
+    [InlineData("198.51.100.9", null, null, false)]
+    [InlineData("198.51.100.9", "198.51.100.8", null, false)]
+    [InlineData("198.51.100.9", "198.51.100.9", null, true)]
+    [InlineData("198.51.100.9", null, "192.0.2.0/24", true)]
+    public void A_public_floating_address_serves_only_on_request_also_from_the_cache(
+        string address, string? requested, string? range, bool isServed)
+    {
+        using var scratch = new Scratch();
+        var spec = new ServiceSpec
+        {
+            Type = "LoadBalancer",
+            Ports = [new() { Port = 53 }],
+            LoadBalancerIP = requested,
+            LoadBalancerSourceRanges = range is null ? null : [range],
+        };
+        var rules = new ServiceDnatRules(new Service { Spec = spec }, [], "n", IPAddress.Parse(Inside));
+        var cache = new NetworkCache(scratch.DirectoryPath);
+        cache.Save(rules.Build(long.MaxValue));
+
+        var served = PublishedAddresses.OnFloating([Assert.Single(cache.LoadBalancers)], IPAddress.Parse(address));
+
+        Assert.Equal(isServed, served.Any(rule => $"{rule.Address}" == address));
+        Assert.Equal(isServed, FloatingAddress.Serves(address, spec));
+    }
 
     [Fact]
     public void A_private_pod_gets_the_replies_of_other_hosts() => Run(node =>

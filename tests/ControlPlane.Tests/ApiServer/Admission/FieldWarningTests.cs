@@ -95,17 +95,16 @@ public sealed class FieldWarningTests
     }
 
     [Theory]
-    [InlineData("198.51.100.9", "", 1)]
-    [InlineData("198.51.100.9", "0.0.0.0/0", 0)]
-    [InlineData("10.0.0.9", "", 0)]
-    public async Task A_load_balancer_on_a_public_floating_address_draws_a_warning(string ip, string range, int count)
+    [InlineData("198.51.100.9", 0)]
+    [InlineData("198.51.100.8", 1)]
+    public async Task A_load_balancer_can_ask_only_for_the_floating_address(string ip, int count)
     {
         await using var api = await TestPipeline.StartAsync();
         await api.CreateAsync(Namespace.Resource, "kube-system", "spec: {}");
         await api.CreateAsync(ConfigMap.Resource, ClusterFeature.Key.Name,
             $"metadata: {{namespace: kube-system}}, data: {{load-balancer: 'true', floating-address: {ip}}}");
         var request = TestPipeline.Request();
-        await api.CreateAsync(Service.Resource, "a", $"{Balancer}loadBalancerSourceRanges: [{range}]}}", request);
-        Assert.Equal(count, request.Warnings.Count(text => text.Contains("is public")));
+        await api.CreateAsync(Service.Resource, "a", $"{Balancer}loadBalancerIP: 198.51.100.9}}", request);
+        Assert.Equal(count, request.Warnings.Count(text => text.Contains("loadBalancerIP")));
     }
 }

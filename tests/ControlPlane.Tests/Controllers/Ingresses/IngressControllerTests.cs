@@ -191,6 +191,9 @@ public sealed class IngressControllerTests
         });
         Assert.Empty(service.Metadata.Annotations ?? []);
         Assert.Equal("10.0.0.1", Assert.Single(service.Status!.LoadBalancer!.Ingress!).Ip);
+        var ofDev = Map(ExposedStatus.NodeAnnotation, "blue/web").Add(ExposedStatus.AddressAnnotation, "127.0.0.2");
+        node = node with { Metadata = node.Metadata with { Annotations = ofDev } };
+        Assert.Equal("127.0.0.2", Assert.Single(Reconcile(service).Status!.LoadBalancer!.Ingress!).Ip);
         node = node with { Status = new() };
         Assert.Equal(ExposedStatus.Of([]), Reconcile(service).Status);
 

@@ -17,6 +17,8 @@ public sealed class UpgradeCheckTests
     private const string Class = "IngressClass controlplane spec: {controller: controlplane.dev/ingress}; ";
     private const string Rules = "spec: {ingressClassName: controlplane, rules: [{host: a.test}]}";
     private const string Password = $"annotations: {{{Nginx}/auth-type: basic, {Nginx}/auth-secret: a}}";
+    private const string Baseline = "labels: {pod-security.kubernetes.io/enforce: baseline}";
+    private const string Ports = "containers: [{name: c, ports: [{containerPort: 9100}]}]";
     private const string Limited = "status: {conditions: [{type: ContainersLimited, status: 'True'}]}";
     private const string Running = "spec: {nodeName: n}, status: {phase: Running}, "
         + "metadata: {ownerReferences: [{apiVersion: apps/v1, kind: ReplicaSet, name: set, uid: set}]}";
@@ -101,12 +103,30 @@ public sealed class UpgradeCheckTests
     [InlineData($"Ingress ns/a metadata: {{labels: {{controlplane.dev/app: a}}, {Password}}}; "
         + $"Ingress ns/b metadata: {{{Password}}}", "ingress ns/a")]
     [InlineData($"Ingress ns/a metadata: {{{Password}}}, spec: {{tls: [{{hosts: [a.test]}}]}}", "ingress ns/a")]
+    [InlineData($"Namespace a metadata: {{{Baseline}}}; Namespace b; Namespace idle metadata: {{{Baseline}}}; "
+        + $"Namespace c metadata: {{{Baseline}, annotations: {{controlplane.dev/allow-link-local: 'true'}}}}; "
+        + "Pod a/p; Pod b/p; Pod c/p", "namespace a")]
+    [InlineData($"Pod ns/a spec: {{hostNetwork: true, {Ports}}}; Pod ns/b spec: {{{Ports}}}; "
+        + $"Pod kube-system/controlplane-ingress-a spec: {{hostNetwork: true, {Ports}}}", "pod ns/a")]
     public async Task Work_that_runs_without_its_protection_is_named(string objects, string affected)
     {
         StoreSettings(off: null);
         Store(objects);
         var finding = Assert.Single(await UpgradeCheck.RunAsync(_api, Stop));
         Assert.StartsWith($"the upgrade affects {affected}: ", finding.Problem);
+    }
+
+    [Theory]
+    [InlineData("198.51.100.9", true)]
+    [InlineData("10.0.0.9", false)]
+    public async Task A_load_balancer_that_leaves_the_floating_address_is_named(string address, bool isNamed)
+    {
+        StoreSettings(off: null, $", floating-address: {address}");
+        Store("Service ns/a spec: {type: LoadBalancer}; Service ns/b spec: {type: NodePort}; "
+            + "Service ns/c spec: {type: LoadBalancer, loadBalancerIP: 198.51.100.9}; "
+            + "Service ns/d spec: {type: LoadBalancer, loadBalancerSourceRanges: [0.0.0.0/0]}");
+        var affected = (await UpgradeCheck.RunAsync(_api, Stop)).Select(finding => finding.Problem.Split(':')[0]);
+        Assert.Equal(isNamed ? "the upgrade affects service ns/a" : null, affected.SingleOrDefault());
     }
 
     [Fact]
@@ -169,11 +189,11 @@ public sealed class UpgradeCheckTests
         return UpgradeApproval.RequireAsync(listing, _api, isAccepted, Stop);
     }
 
-    private void StoreSettings(string? off)
+    private void StoreSettings(string? off, string more = "")
     {
         var names = RetiredSwitches.Names.Concat(ClusterFeature.All.Select(feature => feature.Name));
         var data = string.Join(", ", names.Where(name => name != off).Select(name => $"{name}: 'true'"));
-        Store($"ConfigMap kube-system/controlplane-features data: {{{data}}}");
+        Store($"ConfigMap kube-system/controlplane-features data: {{{data}{more}}}");
     }
 
     // Without admission, because today's rules reject some of what an earlier release has stored.
