@@ -90,6 +90,11 @@ public sealed class NetworkPolicyTests(ITestOutputHelper output) : IAsyncDisposa
     private async Task StartAsync(string secondHost)
     {
         await _pool.StartAsync("firewall", secondHost);
+
+        // The model knows only policies, so the firewall must admit pods to the node's listeners.
+        var ports = $"{PolicyEndpoint.Ports.Min()}:{PolicyEndpoint.Ports.Max()}";
+        await _pool.OnAsync(
+            "machine-1", $"for name in tcp udp; do iptables-nft -A INPUT -p $name --dport {ports} -j ACCEPT; done");
         _cluster = new(_pool.KubeConfig);
         foreach (var name in PolicyModel.Namespaces)
         {
