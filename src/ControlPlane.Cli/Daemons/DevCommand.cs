@@ -170,7 +170,7 @@ internal static class DevCommand
             terminal.Out.WriteLine(
                 $"Ready: {Address(server.Url)} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
             terminal.Out.WriteLine($"export KUBECONFIG={files.KubeConfig}");
-            if (server.NewDashboardLink("127.0.0.1") is { } login) terminal.Out.WriteLine($"Dashboard: {login}");
+            LoginLine.Print(server, terminal);
             if (server.MesosUrl is { } mesos) terminal.Out.WriteLine($"Mesos: {mesos}");
             if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, files.Data, terminal.Out);
             if (simulatedNodes > 0)

@@ -14,9 +14,6 @@ internal static class ServerCommand
     /// <summary>Set by a parent that holds standard input open, and that the server must not outlive.</summary>
     public const string ExitWithInputVariable = "CONTROLPLANE_EXIT_WITH_INPUT";
 
-    /// <summary>Set by a parent that reads the dashboard's login link from standard output.</summary>
-    public const string PrintLoginVariable = "CONTROLPLANE_PRINT_LOGIN";
-
     public static Command Create(Terminal terminal)
     {
         var command = new CommandWithExamples("server", "Run one server of a cluster (1, 3, 5 or 7 of them).",
@@ -50,20 +47,12 @@ internal static class ServerCommand
             : null;
         terminal.Out.WriteLine($"Ready: {server.Url} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
         if (kubeconfig is not null) terminal.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
-        if (server.NewDashboardLink("127.0.0.1") is { } login) PrintDashboard($"{login}", terminal);
+        LoginLine.Print(server, terminal);
         if (server.MesosUrl is { } mesos) terminal.Out.WriteLine($"Mesos: {mesos}");
         if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, settings.DataDirectory, terminal.Out);
         await server.RunUntilAsync(stop);
         log.LogInformation("stopping (Ctrl-C again to force)");
         return ExitCode.Success;
-    }
-
-    // The link logs in as an administrator, and a unit's output is stored in the journal.
-    private static void PrintDashboard(string login, Terminal terminal)
-    {
-        var isPrivate = !terminal.IsOutRedirected || Environment.GetEnvironmentVariable(PrintLoginVariable) == "1";
-        var line = isPrivate ? login : $"{login.Split('#')[0]} (log in with `controlplane dashboard`)";
-        terminal.Out.WriteLine($"Dashboard: {line}");
     }
 
     private static void ExitAtEndOf(TextReader input)

@@ -79,7 +79,7 @@ internal sealed class TourServer : IAsyncDisposable
         var settings = start.Environment.Keys.Where(key => key.StartsWith("CONTROLPLANE_", StringComparison.Ordinal));
         foreach (var key in settings.ToList()) start.Environment.Remove(key);
         start.Environment[ServerCommand.ExitWithInputVariable] = "1";
-        start.Environment[ServerCommand.PrintLoginVariable] = "1";
+        start.Environment[LoginLine.ForceVariable] = "1";
 
         // A killed .NET process would leave its diagnostic sockets in the temporary directory.
         start.Environment["DOTNET_EnableDiagnostics"] = "0";
