@@ -36,6 +36,17 @@ public sealed class OnEtcdTests
 
         Assert.Equal(survivor, await group.LeaderAsync());
         await watch.WaitForLineAsync("job.batch/third"); // It outlasted the leader.
+
+        // As after an upgrade, the leader migrates what release 0.7 has stored.
+        using var api = new JsonCluster(group.KubeConfig(survivor));
+        await api.CreateAsync("/api/v1/persistentvolumes", """
+            metadata: {name: copy, annotations: {controlplane.dev/last-copy: team claim}}
+            spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /copy}}
+            """);
+        await api.PatchAsync("/api/v1/namespaces/kube-system/configmaps/controlplane-features",
+            "data: {migrations: '0'}");
+        await api.UntilAsync("/api/v1/persistentvolumes/copy",
+            volume => volume.Text("spec", "persistentVolumeReclaimPolicy") == "Delete");
     }
 
     private static string Job(string name) =>

@@ -17,7 +17,7 @@ namespace ControlPlane.Conformance.Operations;
 /// <summary>
 /// Checks that data written by past releases still opens. <c>tests/releases/write-data</c> records it.
 /// </summary>
-public sealed class ReleaseDataTests
+public sealed partial class ReleaseDataTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 

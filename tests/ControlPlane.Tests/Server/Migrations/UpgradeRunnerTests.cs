@@ -1,3 +1,4 @@
+using System.Buffers;
 using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Leases;
@@ -6,6 +7,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Views;
+using ControlPlane.Harness;
 using ControlPlane.Health.Surveys;
 using ControlPlane.Replica;
 using ControlPlane.Server.Migrations;
@@ -147,6 +149,17 @@ public sealed class UpgradeRunnerTests
     {
         var problem = Assert.Single(SurveyRules.ReportOf(GivenSurvey.With(sample)).Problems);
         Assert.Equal(expected, $"{problem.Subject} {problem.What}");
+    }
+
+    [Fact]
+    public void Only_the_migrations_name_a_retired_switch()
+    {
+        // These are also the name of a task, a directory or a flag.
+        var names = RetiredSwitches.Names.Except(["network-policy", "reclaim", "device-plugins", "system-reserved"]);
+        var literals = SearchValues.Create([.. names.Select(name => $"\"{name}\"")], StringComparison.Ordinal);
+        var naming = Repository.Files("src", ".cs").Where(path => Repository.Read(path).ContainsAny(literals)).ToList();
+        Assert.NotEmpty(naming);
+        Assert.All(naming, path => Assert.Contains("ControlPlane.Server/Migrations/", path));
     }
 
     private UpgradeRunner NewRunner() => new(_api, MigrationList.All, _time);

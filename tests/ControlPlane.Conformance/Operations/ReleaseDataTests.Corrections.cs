@@ -1,0 +1,74 @@
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
+using ControlPlane.Server.Migrations;
+
+namespace ControlPlane.Conformance.Operations;
+
+// No code reads a retired switch (UpgradeRunnerTests), so only its objects could set an old cluster apart.
+public sealed partial class ReleaseDataTests
+{
+    private const string Settings = "/api/v1/namespaces/kube-system/configmaps/controlplane-features";
+
+    private static readonly string[] BuiltInKinds =
+    [
+        "/apis/rbac.authorization.k8s.io/v1/clusterroles", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
+        "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles",
+        "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/rolebindings",
+        "/apis/scheduling.k8s.io/v1/priorityclasses", "/apis/storage.k8s.io/v1/storageclasses",
+        "/apis/controlplane.dev/v1/queues",
+    ];
+
+    [SlowFact]
+    public async Task A_cluster_whose_switches_were_off_has_the_objects_and_the_behavior_of_a_new_one()
+    {
+        using var scratch = await ExtractAsync("a4004e55-from-c775efbc.tar.xz");
+        var recorded = await ReadSnapshotAsync(scratch);
+        var stored = recorded.Documents.Single(one => one.Text("metadata", "name") == "controlplane-features");
+        Assert.NotEqual("true", stored.Text("data", "kept-settings"));
+        await using var server = await StartServerAsync(scratch, "server");
+        await using var newServer = await StartServerAsync(scratch, "new");
+        using var connection = new ApiConnection(KubeConfig.Load(scratch["server/kubeconfig"]).Resolve());
+        await RequireUpgradedAsync(recorded, connection);
+        using var upgraded = new JsonCluster(scratch["server/kubeconfig"]);
+        using var created = new JsonCluster(scratch["new/kubeconfig"]);
+
+        var settings = await upgraded.FindAsync(Settings);
+        Assert.All(RetiredSwitches.Names, name => Assert.Equal("true", settings.Text("data", name)));
+        foreach (var path in BuiltInKinds)
+        {
+            var expected = await ContentsOfAsync(created, path);
+            Assert.NotEmpty(expected);
+            Assert.Empty(expected.Except(await ContentsOfAsync(upgraded, path)));
+        }
+
+        await RequireCorrectionsAsync(upgraded, recorded);
+    }
+
+    // The corrections that a server shows without an agent.
+    private static async Task RequireCorrectionsAsync(JsonCluster api, RecordedObjects recorded)
+    {
+        Assert.Contains("--force", await JsonCluster.RejectionOfAsync(api.DeleteAsync(Settings)));
+
+        var image = recorded.Documents.First(
+            one => one.Text("kind") == "ImageTag" && one.Text("spec", "repository") == "shop");
+        var images = $"/apis/controlplane.dev/v1/namespaces/{image.Text("metadata", "namespace")}/imagetags";
+        Assert.Contains("refers to this image", await JsonCluster.RejectionOfAsync(api.DeleteAsync(images)));
+
+        Assert.Contains("RuntimeClass \"unknown\" not found", await JsonCluster.RejectionOfAsync(api.CreateAsync(
+            "/api/v1/namespaces/opened/pods",
+            "metadata: {name: a}\nspec: {runtimeClassName: unknown, containers: [{name: c, image: i}]}")));
+
+        var balancer = await api.CreateAsync("/api/v1/namespaces/opened/services",
+            "metadata: {name: a}\nspec: {type: LoadBalancer, externalTrafficPolicy: Local, ports: [{port: 8123}]}");
+        Assert.NotNull(balancer.Number("spec", "healthCheckNodePort"));
+    }
+
+    private static async Task<List<string>> ContentsOfAsync(JsonCluster api, string path) =>
+    [
+        .. from item in (await api.FindAsync(path)).Items("items")
+           let fields = item.Where(field => field.Key is not ("metadata" or "status"))
+               .OrderBy(field => field.Key, StringComparer.Ordinal)
+           select $"{item.Text("metadata", "name")}: "
+               + string.Join(", ", fields.Select(field => $"{field.Key} {field.Value?.ToJsonString()}")),
+    ];
+}
