@@ -34,7 +34,10 @@ internal sealed class StoreUsage
     public IReadOnlyDictionary<string, NamespaceUsage> Namespaces => _namespaces;
 
     /// <summary>Returns an upper bound of <see cref="TotalBytes"/>, in constant time.</summary>
-    public static long TotalBytesMax(StoreView view) => view.LiveBytes + (view.KeyCount * ObjectBytesMin);
+    public static long TotalBytesMax(StoreView view) => TotalBytesMax(view.LiveBytes, view.KeyCount);
+
+    /// <inheritdoc cref="TotalBytesMax(StoreView)"/>
+    public static long TotalBytesMax(long liveBytes, long keyCount) => liveBytes + (keyCount * ObjectBytesMin);
 
     /// <summary>Returns what an API object counts.</summary>
     public static long ChargeOf(int keyLength, int valueLength) =>

@@ -71,7 +71,8 @@ internal static class DoctorCommand
             var survey = await ProgressIndicator.ShowAsync(terminal, "checking the servers and nodes",
                 SurveyReader.ReadAsync(cluster.Connection, cancellationToken));
             var ofObjects = survey.HasLeader
-                ? await CheckObjectsAsync(cluster.Client, cancellationToken) : ReplicaCheck.WithoutLeader;
+                ? await CheckObjectsAsync(cluster.Client, survey.Servers, cancellationToken)
+                : ReplicaCheck.WithoutLeader;
             return Report($"the cluster at {cluster.Connection.CurrentServer.Authority}"
                 + $" (servers: {survey.Members.Count}, nodes: {survey.Nodes.Count})",
                 ClusterChecks, [.. SurveyRules.FindingsOf(survey), .. ofObjects]);
@@ -86,13 +87,14 @@ internal static class DoctorCommand
         return command;
     }
 
-    private static async Task<IEnumerable<Finding>> CheckObjectsAsync(IResourceClient client, CancellationToken stop) =>
+    private static async Task<IEnumerable<Finding>> CheckObjectsAsync(
+        IResourceClient client, IReadOnlyList<Surveyed> servers, CancellationToken stop) =>
     [
         .. await ReplicaCheck.RunAsync(client, TimeProvider.System, stop),
         .. await CredentialCheck.RunAsync(client, stop),
         .. await IngressCheck.RunAsync(client, TimeProvider.System, stop),
         .. await SchedulerCheck.RunAsync(client, stop),
-        .. await ObjectReads.RunAsync(token => UpgradeCheck.RunAsync(client, token),
+        .. await ObjectReads.RunAsync(token => UpgradeCheck.RunAsync(client, servers, token),
             error => [ObjectReads.NotChecked(error).ToFinding(DoctorCheck.Versions)], stop),
     ];
 

@@ -24,7 +24,7 @@ internal sealed class ServerMembership(SetupState host, Cluster cluster, Termina
         async Task<List<string>> TryAsync()
         {
             var listing = await MemberApi.ListAsync(cluster, terminal, withBlobs: false, stop);
-            return await UpgradeApproval.RequireAsync(listing, cluster.Client, isAccepted, stop);
+            return await UpgradeApproval.RequireAsync(listing, cluster, isAccepted, stop);
         }
     }
 

@@ -2,6 +2,8 @@ using System.CommandLine;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli.Installation;
+using ControlPlane.Cli.Runtime;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Replica;
 using ControlPlane.Server.Migrations;
 
@@ -20,10 +22,19 @@ internal static class UpgradeApproval
     /// <summary>Returns the effects that were accepted. The upgrade of a further server has none.</summary>
     /// <exception cref="UserException">The cluster is too old to roll, or its work would be affected.</exception>
     public static async Task<List<string>> RequireAsync(
-        MemberListing listing, IResourceClient client, bool isAccepted, CancellationToken stop)
+        MemberListing listing, Cluster cluster, bool isAccepted, CancellationToken stop)
     {
-        if (listing.Members.Any(member => member.VersionLevel >= VersionLevel.Current)) return [];
-        var findings = await UpgradeCheck.RunAsync(client, stop);
+        if (HasBegun(listing)) return [];
+        var servers = await SurveyReader.ReadServersAsync(cluster.Connection, stop);
+        return await RequireAsync(listing, cluster.Client, servers, isAccepted, stop);
+    }
+
+    /// <inheritdoc cref="RequireAsync(MemberListing, Cluster, bool, CancellationToken)"/>
+    public static async Task<List<string>> RequireAsync(MemberListing listing, IResourceClient client,
+        IReadOnlyList<Surveyed> servers, bool isAccepted, CancellationToken stop)
+    {
+        if (HasBegun(listing)) return [];
+        var findings = await UpgradeCheck.RunAsync(client, servers, stop);
         List<string> effects = [.. findings.SelectMany(one => (string[])[one.Problem, $"  before it: {one.Remedy}"])];
         if (await FindTooOldAsync(listing, client, stop) is { } part)
         {
@@ -41,6 +52,9 @@ internal static class UpgradeApproval
     public static UserException NotChecked() => new(
         "this host's server is down or has no leader, so nothing was checked, saved or changed. Upgrade a running "
         + $"server first. Add {Flag} if one is upgraded already, or you upgrade a stopped cluster");
+
+    private static bool HasBegun(MemberListing listing) =>
+        listing.Members.Any(member => member.VersionLevel >= VersionLevel.Current);
 
     private static async Task<string?> FindTooOldAsync(
         MemberListing listing, IResourceClient client, CancellationToken stop)

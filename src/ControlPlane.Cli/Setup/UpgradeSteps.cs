@@ -53,7 +53,7 @@ internal sealed class UpgradeSteps(Cluster cluster, Terminal terminal)
         if (problem is not null && !request.IgnoresChecks) throw new UserException(problem);
         if (isUpgrade)
         {
-            var accepted = await UpgradeApproval.RequireAsync(listing, cluster.Client, request.AcceptsChanges, stop);
+            var accepted = await UpgradeApproval.RequireAsync(listing, cluster, request.AcceptsChanges, stop);
             foreach (var line in accepted) terminal.Out.WriteLine(line);
             SetSnapshotAside();
             await SnapshotDownload.SaveAsync(cluster, terminal, SetupState.SnapshotPath, stop);

@@ -20,12 +20,14 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.Workflows;
 using ControlPlane.ApiServer.Admission;
+using ControlPlane.Health.Surveys;
 using ControlPlane.PluginHosting;
 
 namespace ControlPlane.Server.Migrations;
 
 /// <summary>The objects that the <see cref="UpgradeCheck"/> judges, as they were read once.</summary>
-internal sealed class CheckedObjects(ClusterSettings settings, ILookup<ResourceDescriptor, ResourceObject> objects)
+internal sealed class CheckedObjects(
+    ClusterSettings settings, IReadOnlyList<Surveyed> servers, ILookup<ResourceDescriptor, ResourceObject> objects)
 {
     private static readonly ResourceDescriptor[] Workloads =
     [
@@ -42,13 +44,15 @@ internal sealed class CheckedObjects(ClusterSettings settings, ILookup<ResourceD
 
     public ClusterSettings Settings => settings;
 
+    public IReadOnlyList<Surveyed> Servers => servers;
+
     public IEnumerable<PluginArchive> Plugins =>
         objects[Secret.Resource].Select(PluginArchive.Of).OfType<PluginArchive>();
 
     public IEnumerable<ResourceObject> this[ResourceDescriptor kind] => objects[kind];
 
     public static async Task<CheckedObjects> ReadAsync(
-        IResourceClient client, ClusterSettings settings, CancellationToken stop)
+        IResourceClient client, ClusterSettings settings, IReadOnlyList<Surveyed> servers, CancellationToken stop)
     {
         var all = new List<(ResourceDescriptor Kind, ResourceObject Item)>();
         foreach (var kind in Workloads.Concat(Others).Union(BindingLevelMigration.Kinds))
@@ -61,7 +65,7 @@ internal sealed class CheckedObjects(ClusterSettings settings, ILookup<ResourceD
         var ofPlugins = new ListQuery(PluginArchive.Namespace, FieldSelector: $"type={PluginArchive.HeadType}");
         var heads = await client.ListAsync(Secret.Resource, ofPlugins, stop);
         all.AddRange(heads.Items.Select(item => (Secret.Resource, item)));
-        return new CheckedObjects(settings, all.ToLookup(one => one.Kind, one => one.Item));
+        return new CheckedObjects(settings, servers, all.ToLookup(one => one.Kind, one => one.Item));
     }
 
     /// <summary>Returns a name such as <c>deployment shop/web</c>.</summary>

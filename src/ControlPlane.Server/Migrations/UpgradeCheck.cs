@@ -23,6 +23,7 @@ internal static class UpgradeCheck
     [
         .. SwitchEffects.OfNetwork,
         .. SwitchEffects.OfWorkloads,
+        QuotaEffect.Effect,
         .. ProtectionEffects.All,
         new(_ => true, all => all.Plugins.Where(one => !one.Current.CanRun).Select(one => $"plug-in {one.Name}"),
             "a build of release 0.3 or earlier no longer starts, and writes to the kinds that it validates fail",
@@ -30,11 +31,12 @@ internal static class UpgradeCheck
     ];
 
     /// <summary>Returns one warning for each effect that the cluster's objects will see.</summary>
-    public static async Task<List<Finding>> RunAsync(IResourceClient client, CancellationToken stop)
+    public static async Task<List<Finding>> RunAsync(
+        IResourceClient client, IReadOnlyList<Surveyed> servers, CancellationToken stop)
     {
         var settings = await client.GetSettingsAsync(stop);
         if (settings.VersionLevel >= VersionLevel.Current) return [];
-        var objects = await CheckedObjects.ReadAsync(client, settings, stop);
+        var objects = await CheckedObjects.ReadAsync(client, settings, servers, stop);
         return
         [
             .. from effect in Effects

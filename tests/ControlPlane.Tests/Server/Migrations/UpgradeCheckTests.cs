@@ -4,9 +4,11 @@ using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli.Setup;
+using ControlPlane.Health.Surveys;
 using ControlPlane.Replica;
 using ControlPlane.Server.Migrations;
 using ControlPlane.Tests.ApiServer.Writes;
+using ControlPlane.Tests.Health.Surveys;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Server.Migrations;
@@ -78,14 +80,14 @@ public sealed class UpgradeCheckTests
         string name, string objects, string affected)
     {
         StoreSettings(off: name);
-        Assert.Empty(await UpgradeCheck.RunAsync(_api, Stop));
+        Assert.Empty(await UpgradeCheck.RunAsync(_api, [], Stop));
 
         Store(objects);
-        var findings = await UpgradeCheck.RunAsync(_api, Stop);
+        var findings = await UpgradeCheck.RunAsync(_api, [], Stop);
         Assert.Contains(findings, one => one.Problem.StartsWith($"the upgrade affects {affected}: "));
 
         StoreSettings(off: null);
-        Assert.Empty(await UpgradeCheck.RunAsync(_api, Stop));
+        Assert.Empty(await UpgradeCheck.RunAsync(_api, [], Stop));
     }
 
     [Theory]
@@ -112,7 +114,7 @@ public sealed class UpgradeCheckTests
     {
         StoreSettings(off: null);
         Store(objects);
-        var finding = Assert.Single(await UpgradeCheck.RunAsync(_api, Stop));
+        var finding = Assert.Single(await UpgradeCheck.RunAsync(_api, [], Stop));
         Assert.StartsWith($"the upgrade affects {affected}: ", finding.Problem);
     }
 
@@ -144,13 +146,38 @@ public sealed class UpgradeCheckTests
             .Select(one => one.ToDocument().Text("metadata", "labels", Label)));
     }
 
+    [Theory]
+    [InlineData("1Gi", 2048, false, 200, 1000, null)]
+    [InlineData("1Gi", 2048, false, 300, 0, "300 MiB of 344 MiB")]
+    [InlineData("1Gi", 2048, false, 100, 102_400, "300 MiB of 344 MiB")]
+    [InlineData("1Gi", 2048, true, 300, 0, null)]
+    [InlineData("8Gi", 2048, false, 300, 0, null)]
+    [InlineData("8Gi", 400, true, 300, 0, "300 MiB of 400 MiB")]
+    public async Task A_store_that_would_be_near_its_quota_is_named(
+        string memory, long quotaMiB, bool hasFlag, long liveMiB, int keyCount, string? sizes)
+    {
+        StoreSettings(off: null);
+        Store($"Node s status: {{capacity: {{memory: {memory}}}}}; Node worker status: {{capacity: {{memory: 1Mi}}}}");
+        var server = new Surveyed("server s", GivenSurvey.Page($$"""
+            etcd_server_quota_backend_bytes {{quotaMiB << 20}}
+            etcd_mvcc_db_total_size_in_use_in_bytes {{liveMiB << 20}}
+            etcd_debugging_mvcc_keys_total {{keyCount}}
+            controlplane_server_setting{flag="quota"} {{(hasFlag ? 7 : 0)}}
+            """));
+
+        var findings = await UpgradeCheck.RunAsync(_api, [server], Stop);
+
+        string[] expected = sizes is null ? [] : [$"the upgrade affects the store, with up to {sizes}"];
+        Assert.Equal(expected, findings.Select(one => one.Problem.Split(':')[0]));
+    }
+
     [Fact]
     public async Task A_plugin_that_would_no_longer_start_is_named()
     {
         StoreSettings(off: null);
         Store("Secret kube-system/plugin.notes metadata: {labels: {controlplane.dev/plugin: notes}}, "
             + "type: controlplane.dev/plugin, data: {version: YWJj, pieces: MQ==}");
-        var finding = Assert.Single(await UpgradeCheck.RunAsync(_api, Stop));
+        var finding = Assert.Single(await UpgradeCheck.RunAsync(_api, [], Stop));
         Assert.StartsWith("the upgrade affects plug-in notes: ", finding.Problem);
     }
 
@@ -186,7 +213,7 @@ public sealed class UpgradeCheckTests
         var members = levels.Select((level, index) =>
             new ListedMember($"s{index + 1}", "1", "follower", "h:1", ListedMember.Reachable, VersionLevel: level));
         var listing = new MemberListing([.. members], VersionFloor: VersionLevel.Previous);
-        return UpgradeApproval.RequireAsync(listing, _api, isAccepted, Stop);
+        return UpgradeApproval.RequireAsync(listing, _api, [], isAccepted, Stop);
     }
 
     private void StoreSettings(string? off, string more = "")
