@@ -153,7 +153,7 @@ public sealed record AgentOptions
     /// <summary>The total size of those logs. If null, it follows from the size of the disk.</summary>
     public long? LogRetentionBytes { get; init; }
 
-    /// <summary>The size of a namespace's job results from which its tasks wait. Null for 5% of the disk.</summary>
+    /// <summary>The size of a namespace's job results from which its tasks wait. Null for 10% of the disk.</summary>
     public long? JobResultsBytes { get; init; }
 
     /// <summary>

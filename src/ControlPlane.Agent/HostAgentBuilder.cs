@@ -48,7 +48,7 @@ internal sealed class HostAgentBuilder(
     private readonly ILogger _logger = options.Logger;
 
     private ResultStore Results =>
-        field ??= new(_data, options.JobResultsBytes ?? new DriveInfo(_data).TotalSize / 20, _time);
+        field ??= new(_data, options.JobResultsBytes ?? new DriveInfo(_data).TotalSize / 10, _time);
 
     private ApiConnection? Server => (_client as HttpResourceClient)?.Connection;
 

@@ -12,66 +12,32 @@ internal static class ResultFiles
     // Python's, which is left out at any depth.
     private const string ByteCode = "__pycache__";
 
+    private const string IncompleteMarker = ".incomplete";
+
     // Each file counts at least this much, which also bounds the inodes.
     private const long EntryBytes = 4096;
 
-    // Below the limits of an archive.
-    private const int DepthMax = 250, PathBytesMax = 3_900;
+    // Below the limit of an archive.
+    private const int DepthMax = 250;
 
     private const int NamesMax = 5;
 
     public static long SizeOf(string directory) =>
         Math.Max(DiskUsage.Of(directory), DiskUsage.EntriesOf(directory) * EntryBytes) + EntryBytes;
 
-    /// <summary>Returns whether a top-level entry of the task's directory is kept. It is also <c>HOME</c>.</summary>
-    public static bool IsKept(string name) => !name.StartsWith('.') && name != ByteCode;
+    /// <summary>Removes what is no file of the task: Python's bytecode, and overlayfs's whiteouts.</summary>
+    public static void RemoveUnkept(string changes) => Remove(changes,
+        (path, status) => status.Type == FileSyscalls.CharacterDevice || Path.GetFileName(path) == ByteCode);
 
-    /// <summary>Removes what is never kept of a task's directory, including overlayfs's whiteouts.</summary>
-    public static void RemoveUnkept(string changes) => Remove(changes, (path, status) =>
-        status.Type == FileSyscalls.CharacterDevice || !IsKept(path.Split('/')[0])
-        || Path.GetFileName(path) == ByteCode);
+    /// <summary>Returns whether release 0.7 has dropped files of a run for which it had no newer ones.</summary>
+    public static bool IsIncomplete(string changes) =>
+        File.Exists(Path.Combine(changes, IncompleteMarker)) && File.Exists(Path.Combine(changes, TaskResult.NoteFile));
 
-    /// <summary>Keeps the newest files that fit.</summary>
-    /// <returns>
-    /// A list of the removed files for the user, or null, and whether each has a newer one that was kept and differs
-    /// only in its numbers, as <c>step-900.pt</c> does from <c>step-100.pt</c>.
-    /// </returns>
-    public static (string? Removed, bool IsComplete) Trim(string changes, long capacityBytes)
-    {
-        var entries = new List<(string Path, FileStatus Status)>();
-        Remove(changes, (path, status) =>
-        {
-            entries.Add((path, status));
-            return false;
-        });
+    /// <summary>Returns the top-level entries of the changes that belong into an archive.</summary>
+    public static List<string> NamesToArchive(List<string> names) => names.FindAll(
+        name => name != ByteCode && !(name == IncompleteMarker && names.Contains(TaskResult.NoteFile)));
 
-        // Directories come first, since files need them.
-        var excess = new Dictionary<string, long>();
-        var keptSeries = new HashSet<string>();
-        var isComplete = true;
-        var ordered = entries.OrderByDescending(
-            one => one.Status.Type == FileStatus.DirectoryType ? (long.MaxValue, 0) : one.Status.Modified);
-        foreach (var (path, status) in ordered)
-        {
-            var bytes = Math.Max(EntryBytes, status.AllocatedBytes);
-            var canBeArchived = path.Length < PathBytesMax && path.AsSpan().Count('/') < DepthMax;
-            var series = string.Concat(path.Where(character => !char.IsAsciiDigit(character)));
-            if (canBeArchived && bytes <= capacityBytes)
-            {
-                capacityBytes -= bytes;
-                keptSeries.Add(series);
-                continue;
-            }
-
-            excess[path] = bytes;
-            isComplete &= keptSeries.Contains(series);
-        }
-
-        if (excess.Count > 0) Remove(changes, (path, _) => excess.ContainsKey(path));
-        return (Describe(excess), isComplete);
-    }
-
-    /// <summary>Removes and returns the note on the files that were not kept, or returns null.</summary>
+    /// <summary>Removes and returns the note on the files that release 0.7 has dropped, or returns null.</summary>
     public static string? RemoveNote(string changes)
     {
         const int noteBytesMax = 4096;
@@ -90,8 +56,7 @@ internal static class ResultFiles
         {
             Remove(directory, (path, status) =>
             {
-                var isWanted = directory == output || IsKept(path.Split('/')[0]);
-                if (isWanted && status.Type == FileStatus.RegularType) files[path] = status.AllocatedBytes;
+                if (status.Type == FileStatus.RegularType) files[path] = status.AllocatedBytes;
                 return false;
             });
         }

@@ -37,28 +37,34 @@ internal sealed class ResultRetention(
         return rejection;
     }
 
-    /// <summary>See <see cref="PodRunner.OnEnding"/>. A failure does not affect the pod.</summary>
+    /// <summary>See <see cref="PodRunner.OnEnding"/>. A task whose files cannot be stored fails.</summary>
     public PodState Observe(Pod pod, PodState state)
     {
         if (store.OutputOf(pod) is not { } output) return state;
-        var hasSucceeded = PodStatusDocument.PhaseOf(pod, state) == PodPhase.Succeeded && !pod.Metadata.IsBeingDeleted;
-        string? note;
+        var gpus = DeviceAllocator.GpusOf(data, pod.Metadata.Uid);
+        if (gpus != state.Gpus) state = state with { Gpus = gpus };
+
+        // The purpose of such an eviction is to free the space.
+        var isEvicted = state.FailedBy == StopCause.DiskShort;
+        var hasSucceeded = PodStatusDocument.PhaseOf(pod, state) == PodPhase.Succeeded;
         try
         {
-            // The purpose of such an eviction is to free the space.
-            note = state.FailedBy == StopCause.DiskShort
-                ? ResultFiles.DescribeAll(output, new PodDirectory(data, pod.Metadata.Uid).TaskChanges)
-                : store.Add(pod, hasSucceeded);
+            if (!isEvicted)
+            {
+                store.Add(pod, hasSucceeded && !pod.Metadata.IsBeingDeleted);
+                return state;
+            }
+
+            var lost = ResultFiles.DescribeAll(output, new PodDirectory(data, pod.Metadata.Uid).TaskChanges);
+            return lost is null ? state : state with { FilesNotKept = lost };
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
             tasks.Report(TaskName, failure, pod.Metadata.Name);
-            note = $"the node could not store them: {failure.Message}";
+            state = state with { FilesNotKept = $"the node could not store them: {failure.Message}" };
+            if (!hasSucceeded) return state;
+            return state with { FailedBy = StopCause.DiskShort, EvictionMessage = "Its files could not be stored." };
         }
-
-        var gpus = DeviceAllocator.GpusOf(data, pod.Metadata.Uid);
-        if (note is null && gpus == state.Gpus) return state;
-        return state with { FilesNotKept = note ?? state.FilesNotKept, Gpus = gpus };
     }
 
     /// <summary>

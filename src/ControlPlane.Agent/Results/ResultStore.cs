@@ -11,9 +11,7 @@ namespace ControlPlane.Agent.Results;
 /// Stores a finished task's output volume as <c>results/NAMESPACE/ID</c>, and what it has written in its directory as
 /// <c>ID.changes</c>. Thread-safe.
 /// </summary>
-/// <param name="limitBytes">
-/// The size of a namespace's output from which its new tasks are rejected. Its changes may take as much again.
-/// </param>
+/// <param name="limitBytes">The size of a namespace's results from which its new tasks are rejected.</param>
 internal sealed class ResultStore(string data, long limitBytes, TimeProvider time)
 {
     // All namespaces together get this many times the limit.
@@ -24,13 +22,10 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
 
     private const string ChangesSuffix = ".changes";
 
-    // Among the changes, where a task's own dot files are never kept.
-    private const string IncompleteMarker = ".incomplete";
-
     private readonly string _root = Path.Combine(data, "results");
-    private readonly ConcurrentDictionary<(string Namespace, TaskResult Result), Lazy<Usage>> _sizes = [];
+    private readonly ConcurrentDictionary<(string Namespace, TaskResult Result), Lazy<long>> _sizes = [];
 
-    // Held while changes are measured against the capacity and added.
+    // Held while a result is added, and the runs that it replaces are deleted.
     private readonly Lock _adding = new();
 
     public long LimitBytes => limitBytes;
@@ -55,35 +50,45 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
     /// <summary>Returns the directory that a running pod writes, or null if its output is not kept.</summary>
     public string? OutputOf(Pod pod) => Describe(pod) is null ? null : DirectoryOf(pod).Volume(JobMarkers.OutputVolume);
 
-    /// <summary>Moves a finished pod's files into the store. Idempotent.</summary>
-    /// <returns>A sentence that names the files which were not kept, or null.</returns>
-    public string? Add(Pod pod, bool hasSucceeded)
+    /// <summary>Returns the size of what a running pod would add, or null if it would add nothing.</summary>
+    public long? PendingBytesOf(Pod pod) => OutputOf(pod) is { } output && Directory.Exists(output)
+        ? SizeOf(output, DirectoryOf(pod).TaskChanges) : null;
+
+    /// <summary>Moves all of a finished pod's files into the store. Idempotent.</summary>
+    public void Add(Pod pod, bool hasSucceeded)
     {
-        if (OutputOf(pod) is not { } output) return null;
+        if (OutputOf(pod) is not { } output) return;
         var @namespace = pod.Metadata.Namespace!;
         var resumes = TaskSource.ResumedBy(pod.Metadata) is not null;
 
         // A part of the last run's files must not become the last run.
-        if (resumes && !DirectoryOf(pod).HasRun()) return null;
+        if (resumes && !DirectoryOf(pod).HasRun()) return;
         var result = Stored(@namespace).Find(one => $"{one.PodUid}" == pod.Metadata.Uid);
         if (result is null)
         {
-            if (!Directory.Exists(output)) return null;
+            if (!Directory.Exists(output)) return;
             result = Describe(pod)! with { HasSucceeded = hasSucceeded };
             ResultFiles.Sync(output);
             AtomicFile.CreateDirectory(Path.Combine(_root, @namespace));
         }
 
-        ResultFiles.RemoveUnkept(DirectoryOf(pod).TaskChanges);
-        ResultFiles.Sync(DirectoryOf(pod).TaskChanges);
+        var changes = DirectoryOf(pod).TaskChanges;
+        ResultFiles.RemoveUnkept(changes);
+        ResultFiles.Sync(changes);
         lock (_adding)
         {
             // The pod's directory keeps the changes until this is repeated after a crash.
-            if (Directory.Exists(output)) AtomicFile.PublishDirectory(output, PathOf(@namespace, result));
+            var path = PathOf(@namespace, result);
+            if (Directory.Exists(output)) AtomicFile.PublishDirectory(output, path);
             Register(@namespace, result);
-            List<TaskResult> earlier = resumes ? EarlierRunsOf(@namespace, result) : [];
-            foreach (var old in earlier.Skip(RunsMax - 1)) Delete(@namespace, old);
-            return AddChanges(pod, result, earlier.FirstOrDefault());
+            if (Directory.Exists(changes) && Directory.EnumerateFileSystemEntries(changes).Any())
+            {
+                AtomicFile.PublishDirectory(changes, path + ChangesSuffix);
+                Register(@namespace, result);
+            }
+
+            if (!resumes) return;
+            foreach (var old in EarlierRunsOf(@namespace, result).Skip(RunsMax - 1)) Delete(@namespace, old);
         }
     }
 
@@ -93,30 +98,32 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         if (Describe(pod) is not { } own) return null;
         var @namespace = pod.Metadata.Namespace!;
 
-        // A task that resumes needs space for its changes too, but must not wait for the files that it resumes from.
+        // A task must not wait for the files that it resumes from.
         var source = TaskSource.ResumedBy(pod.Metadata);
         var others = _sizes.Where(entry => source is null || entry.Key.Result.Index != own.Index
             || (entry.Key.Result.JobUid != own.JobUid && $"{entry.Key.Result.JobUid}" != source.Uid));
         var used = others.GroupBy(entry => entry.Key.Namespace, entry => entry.Value.Value)
-            .ToDictionary(sizes => sizes.Key, sizes => Math.Max(
-                sizes.Sum(size => size.OutputBytes), source is null ? 0L : sizes.Sum(size => size.ChangesBytes)));
-        if (used.GetValueOrDefault(@namespace) >= limitBytes)
+            .ToDictionary(sizes => sizes.Key, sizes => sizes.Sum());
+        used.TryAdd(@namespace, 0);
+        if (used[@namespace] >= limitBytes)
         {
             return new(JobMarkers.NoSpaceReason, "the namespace's results have reached this node's limit of "
                 + $"{ByteSize.Format(limitBytes)}; fetch a finished job, and run `controlplane job delete`");
         }
 
-        // One namespace's excess is not charged to the others.
-        if (used.Values.Sum(bytes => Math.Min(bytes, limitBytes)) / SharesMax < limitBytes) return null;
-        return new(JobMarkers.NoSpaceReason, "the results of all namespaces fill this node's space for them; ask for a "
-            + "larger --job-results-size");
+        // One namespace's excess is not charged to the others, and each can always use an equal part.
+        var totalBytesMax = (double)limitBytes * SharesMax;
+        var isFull = used.Values.Sum(bytes => Math.Min(bytes, limitBytes)) >= totalBytesMax;
+        if (!isFull || used[@namespace] < totalBytesMax / used.Count) return null;
+        return new(JobMarkers.NoSpaceReason, "the results of all namespaces fill this node's space for them, and this "
+            + "one has its part; run `controlplane job delete`, or ask for a larger --job-results-size");
     }
 
-    /// <summary>Returns the size of a namespace's stored output.</summary>
+    /// <summary>Returns the size of a namespace's stored results.</summary>
     public long UsedBytes(string @namespace) =>
-        _sizes.Where(entry => entry.Key.Namespace == @namespace).Sum(entry => entry.Value.Value.OutputBytes);
+        _sizes.Where(entry => entry.Key.Namespace == @namespace).Sum(entry => entry.Value.Value);
 
-    /// <summary>Returns the namespaces whose output has reached the limit.</summary>
+    /// <summary>Returns the namespaces whose results have reached the limit.</summary>
     public List<string> FullNamespaces() =>
         [.. _sizes.Keys.Select(key => key.Namespace).Distinct().Where(name => UsedBytes(name) >= limitBytes)];
 
@@ -132,9 +139,9 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         return [.. Stored(@namespace).UnionBy(running, result => result.PodUid)];
     }
 
-    /// <summary>Returns whether a run has lost files for which it has no newer ones.</summary>
+    /// <inheritdoc cref="ResultFiles.IsIncomplete"/>
     public bool IsIncomplete(string @namespace, TaskResult result) =>
-        File.Exists(Path.Combine(PathOf(@namespace, result) + ChangesSuffix, IncompleteMarker));
+        ResultFiles.IsIncomplete(PathOf(@namespace, result) + ChangesSuffix);
 
     /// <summary>Returns the directories of a result, or null. That of the changes need not exist.</summary>
     public (string Output, string Changes)? Find(string @namespace, string id)
@@ -164,40 +171,8 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         _sizes.TryRemove((@namespace, result), out _);
     }
 
-    /// <param name="superseded">An earlier run whose changes yield to these, or null.</param>
-    private string? AddChanges(Pod pod, TaskResult result, TaskResult? superseded)
-    {
-        var @namespace = pod.Metadata.Namespace!;
-        var changes = DirectoryOf(pod).TaskChanges;
-        if (!Directory.Exists(changes)) return null;
-        var needsSpace = superseded is not null && ResultFiles.SizeOf(changes) > FreeForChanges(@namespace);
-
-        // Other jobs must not displace a checkpoint. CheckSpace bounds the excess, as it does for output.
-        var resumes = TaskSource.ResumedBy(pod.Metadata) is not null;
-        var freeBytes = resumes ? limitBytes : FreeForChanges(@namespace);
-        var remedy = resumes ? "ask for a larger --job-results-size" : "run `controlplane job delete` for old jobs";
-        var (names, isComplete) = ResultFiles.Trim(changes, freeBytes);
-        if (!isComplete) File.WriteAllText(Path.Combine(changes, IncompleteMarker), "");
-        var note = names is null ? null
-            : $"{names} did not fit into the {ByteSize.Format(freeBytes)} that the namespace has left on the node; "
-                + $"{remedy}, or write large files to a volume";
-        if (note is not null) File.WriteAllText(Path.Combine(changes, TaskResult.NoteFile), note);
-        if (!Directory.EnumerateFileSystemEntries(changes).Any()) return null;
-        AtomicFile.PublishDirectory(changes, PathOf(@namespace, result) + ChangesSuffix);
-        Register(@namespace, result);
-
-        // Only a complete run replaces an earlier one, which may have the only checkpoint.
-        if (needsSpace && note is null) Delete(@namespace, superseded!);
-        return note;
-    }
-
-    private long FreeForChanges(string @namespace)
-    {
-        var own = _sizes.Where(entry => entry.Key.Namespace == @namespace).Sum(one => one.Value.Value.ChangesBytes);
-        var all = _sizes.GroupBy(entry => entry.Key.Namespace, entry => entry.Value.Value.ChangesBytes)
-            .Sum(sizes => Math.Min(sizes.Sum(), limitBytes));
-        return (long)Math.Max(0, Math.Min(limitBytes - own, ((double)limitBytes * SharesMax) - all));
-    }
+    private static long SizeOf(string output, string changes) =>
+        ResultFiles.SizeOf(output) + (Directory.Exists(changes) ? ResultFiles.SizeOf(changes) : 0);
 
     // Complete runs first, and then newest first.
     private List<TaskResult> EarlierRunsOf(string @namespace, TaskResult last) =>
@@ -214,10 +189,8 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
     private void Register(string @namespace, TaskResult result)
     {
         var path = PathOf(@namespace, result);
-        _sizes[(@namespace, result)] = new Lazy<Usage>(Measure, LazyThreadSafetyMode.PublicationOnly);
-
-        Usage Measure() => new(ResultFiles.SizeOf(path),
-            Directory.Exists(path + ChangesSuffix) ? ResultFiles.SizeOf(path + ChangesSuffix) : 0);
+        _sizes[(@namespace, result)] =
+            new Lazy<long>(() => SizeOf(path, path + ChangesSuffix), LazyThreadSafetyMode.PublicationOnly);
     }
 
     private TaskResult? Describe(Pod pod)
@@ -231,6 +204,4 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
         var expiry = time.GetUtcNow().ToUnixTimeSeconds() + Math.Min(keepSeconds, JobMarkers.KeepSecondsMax);
         return new(job, index, HasSucceeded: false, metadata.CreationTimestamp.ToUnixTimeSeconds(), expiry, uid);
     }
-
-    private sealed record Usage(long OutputBytes, long ChangesBytes);
 }

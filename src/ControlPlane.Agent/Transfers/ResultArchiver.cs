@@ -1,7 +1,6 @@
 using System.IO.Compression;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Results;
-using ControlPlane.Api.Kinds.Jobs;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Transfers;
@@ -24,8 +23,7 @@ internal static class ResultArchiver
         var changes = FileSyscalls.Open(result.Changes, FileSyscalls.DirectoryOnly);
         using var ownedChanges = new SafeFileHandle(Math.Max(-1, changes), ownsHandle: true);
         var outputNames = RecursiveDelete.NamesIn(output);
-        var changedNames = changes < 0 ? [] : RecursiveDelete.NamesIn(changes)
-            .FindAll(name => ResultFiles.IsKept(name) || name == TaskResult.NoteFile);
+        var changedNames = changes < 0 ? [] : ResultFiles.NamesToArchive(RecursiveDelete.NamesIn(changes));
         var entries = outputNames.ConvertAll(name => (output, name, isForRun ? $"./{Output}/{name}" : $"./{name}"));
         var taken = outputNames.Concat(changedNames).ToHashSet();
         var colliding = outputNames.Intersect(changedNames).ToHashSet();

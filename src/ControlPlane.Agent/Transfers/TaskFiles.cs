@@ -150,8 +150,8 @@ internal sealed class TaskFiles(
         if (Directory.Exists(path)) return key;
         if (DiskUsage.Of(team) > results.LimitBytes) RemoveUnused(team, TimeSpan.Zero, own);
 
-        // As much as the namespace's results, with their changes, may take on one node.
-        var leftBytes = (long)Math.Min(long.MaxValue / 2, 3.0 * results.LimitBytes) - DiskUsage.Of(team);
+        // As much as the namespace's results may take on one node.
+        var leftBytes = (long)Math.Min(long.MaxValue / 2, 2.0 * results.LimitBytes) - DiskUsage.Of(team);
         await StageAsync(async staged =>
         {
             foreach (var part in parts)
@@ -205,7 +205,7 @@ internal sealed class TaskFiles(
             }
             catch (IOException) when (writer.IsOverCapacity)
             {
-                throw new CannotRunException("the namespace's inputs exceed three times this node's limit of "
+                throw new CannotRunException("the namespace's inputs exceed twice this node's limit of "
                     + $"{ByteSize.Format(results.LimitBytes)} for results; put large data on a volume");
             }
 

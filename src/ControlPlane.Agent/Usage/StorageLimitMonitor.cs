@@ -23,7 +23,7 @@ internal sealed class StorageLimitMonitor(
 
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
 
-    /// <summary>If set, also bounds the output that running tasks will add to it.</summary>
+    /// <summary>If set, also bounds the files that running tasks will add to it.</summary>
     public ResultStore? Results { get; init; }
 
     public void Start() => tasks.Run(TaskName, async stopping =>
@@ -46,11 +46,11 @@ internal sealed class StorageLimitMonitor(
     // Tasks that start below the limit may exceed it, but stored results cannot be reclaimed from a full disk.
     private void LimitOutputs(ResultStore results, IEnumerable<PodActor> running)
     {
-        var writers = running.Select(actor => (Actor: actor, Path: results.OutputOf(actor.Pod)))
-            .Where(one => Directory.Exists(one.Path)).Select(one => (one.Actor, Bytes: ResultFiles.SizeOf(one.Path!)));
+        var writers = running.Select(actor => (Actor: actor, Bytes: results.PendingBytesOf(actor.Pod)))
+            .Where(one => one.Bytes is not null);
         foreach (var team in writers.GroupBy(one => one.Actor.Pod.Metadata.Namespace!))
         {
-            var totalBytes = results.UsedBytes(team.Key) + team.Sum(one => one.Bytes);
+            var totalBytes = results.UsedBytes(team.Key) + team.Sum(one => one.Bytes ?? 0);
             if (totalBytes / 2 <= results.LimitBytes) continue;
             runner.Evict(team.MaxBy(one => one.Bytes).Actor, StopCause.DiskShort, "The namespace's results exceed "
                 + $"twice this node's limit of {ByteSize.Format(results.LimitBytes)}; write large files to a volume");

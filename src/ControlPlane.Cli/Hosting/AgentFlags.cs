@@ -67,7 +67,7 @@ internal static class AgentFlags
 
     public static readonly Setting<long> JobResultsSize = Table.Bytes(
         "job-results-size",
-        "Size of one namespace's job results from which its new tasks wait (default: 5% of the disk).", min: "1Mi");
+        "Size of one namespace's job results from which its new tasks wait (default: 10% of the disk).", min: "1Mi");
 
     public static readonly Setting<ImmutableDictionary<string, string>> Labels = Table.Add(
         "node-labels", "NAME=VALUE,…", "Labels of the node, such as topology.kubernetes.io/zone=a.",

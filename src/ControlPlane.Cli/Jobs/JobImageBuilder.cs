@@ -59,11 +59,14 @@ internal sealed class JobImageBuilder(
             session.Terminal.Error.WriteLine($"warning: the next job will reuse nothing of this image: {problem}");
         }
 
+        var home = built.Image.FindVariable("HOME");
+        var isHomeKept = home is not null && home == built.Image.WorkingDirectory;
         return new(built.App.Image, built.App.UserId ?? AppBuild.DefaultUserId)
         {
             Directory = built.Image.WorkingDirectory is ['/', _, ..] directory ? directory : null,
             Launcher = built.App.Launcher,
-            HasHome = built.App.UserId is not null,
+            HasHome = built.App.UserId is not null && !isHomeKept,
+            PythonUserBase = isHomeKept ? built.Image.FindVariable("PYTHONUSERBASE") ?? $"{home}/.local" : null,
             Dependencies = dependencies,
             Base = baseKey is null ? null : $"@{builder.Basis!.Digest}",
         };

@@ -13,9 +13,9 @@ namespace ControlPlane.Cli.Jobs;
 internal static class JobManifest
 {
     public const string Container = "task";
+    public const string OutputPath = "/output";
 
     private const string AttemptLabel = "batch.kubernetes.io/job-name";
-    private const string OutputPath = "/output";
 
     // PyTorch's default.
     private const string MasterPort = "29500";
@@ -249,6 +249,7 @@ internal static class JobManifest
         // For PyTorch's cache.
         SetVariable(container, "USER", "job");
         if (!image.HasHome) SetVariable(container, "HOME", "/tmp");
+        if (image.PythonUserBase is { } packages) SetVariable(container, "PYTHONUSERBASE", packages);
         SetVariable(container, "PET_NPROC_PER_NODE", $"{Math.Max(1, request.Gpus)}");
         if (request.Nodes > 1)
         {

@@ -4,11 +4,12 @@ using System.Text.Unicode;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Builds.Sources;
 using ControlPlane.Images.Layers;
+using ControlPlane.Images.Publishing;
 
 namespace ControlPlane.Cli.Jobs;
 
 /// <summary>Unpacks a task's output on the user's host, whatever its operating system.</summary>
-/// <remarks>Creates only directories and regular files, so that no path can lead out of the directory.</remarks>
+/// <remarks>Symbolic links are created last, and only to other entries, so that no path leads out of it.</remarks>
 /// <param name="directory">An absolute path. It must be empty.</param>
 internal sealed partial class ResultArchive(string directory)
 {
@@ -17,6 +18,7 @@ internal sealed partial class ResultArchive(string directory)
     private readonly List<string> _skipped = [];
     private readonly List<string> _renamed = [];
     private readonly List<string> _unlinked = [];
+    private readonly List<(string Name, string Target)> _symlinks = [];
     private readonly byte[] _buffer = new byte[256 << 10];
 
     // From the names in the archive, in Latin-1.
@@ -34,12 +36,12 @@ internal sealed partial class ResultArchive(string directory)
             if (_renamed.Count > 0) yield return $"renamed for this host: {FileSelection.Names(_renamed)}";
             if (_unlinked.Count > 0)
             {
-                yield return $"cannot create the hard links {FileSelection.Names(_unlinked)}; their content is there "
+                yield return $"cannot create the links {FileSelection.Names(_unlinked)}; their content is there "
                     + "under another name, or fetch to another file system";
             }
 
             if (_skipped.Count == 0) yield break;
-            yield return $"skipped symbolic links and special files: {FileSelection.Names(_skipped)}";
+            yield return $"skipped special files, and links to nothing in the result: {FileSelection.Names(_skipped)}";
         }
     }
 
@@ -64,11 +66,64 @@ internal sealed partial class ResultArchive(string directory)
                 case LayerEntryKind.HardLink when _paths.TryGetValue(Clean(entry.Target), out var target):
                     Link(target, NewPath(name));
                     break;
+                case LayerEntryKind.SymbolicLink when TargetOf(name, entry.Target) is { } linked:
+                    // Now, so that no link can become the parent of another.
+                    DirectoryOf(ParentOf(name));
+                    _symlinks.Add((name, linked));
+                    break;
                 default:
-                    _skipped.Add(Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(name)));
+                    Skip(name);
                     break;
             }
         }
+
+        // A link to a link waits for its target.
+        while (_symlinks.RemoveAll(TryCreateSymlink) > 0) continue;
+        foreach (var (name, _) in _symlinks) Skip(name);
+    }
+
+    private void Skip(string name) => _skipped.Add(Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(name)));
+
+    private static string ParentOf(string name) => name[..Math.Max(0, name.LastIndexOf('/'))];
+
+    // Returns the name of the entry that a link points to, or null if that is outside. A task has seen the result at
+    // two absolute paths.
+    private static string? TargetOf(string link, string target)
+    {
+        var mount = Array.Find([JobManifest.OutputPath, $"/{DirectoryLayer.Root}"],
+            path => $"{target}/".StartsWith($"{path}/", StringComparison.Ordinal));
+        if (mount is null && target.StartsWith('/')) return null;
+        var path = mount is null ? $"{ParentOf(link)}/{target}" : target[mount.Length..];
+        var parts = new List<string>();
+        foreach (var part in path.Split('/').Where(part => part is not ("" or ".")))
+        {
+            if (part != "..") parts.Add(part);
+            else if (parts.Count == 0) return null;
+            else parts.RemoveAt(parts.Count - 1);
+        }
+
+        return string.Join('/', parts);
+    }
+
+    private bool TryCreateSymlink((string Name, string Target) link)
+    {
+        // If both parts of the result have the name, the link could mean either.
+        var isAmbiguous = _paths.ContainsKey($"{link.Target.Split('/')[0]}.from-directory");
+        if (isAmbiguous || _paths.ContainsKey(link.Name)) return false;
+        if (!_paths.TryGetValue(link.Target, out var target)) return false;
+        var path = NewPath(link.Name);
+        var relative = Path.GetRelativePath(Path.GetDirectoryName(path)!, target);
+        try
+        {
+            if (Directory.Exists(target)) Directory.CreateSymbolicLink(path, relative);
+            else File.CreateSymbolicLink(path, relative);
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            _unlinked.Add(Path.GetRelativePath(directory, path));
+        }
+
+        return true;
     }
 
     // A node counts a file once, however many names it has, so copies could fill this host's disk.
@@ -117,9 +172,8 @@ internal sealed partial class ResultArchive(string directory)
     // On macOS and Windows, a name that differs only in case exists already.
     private string NewPath(string name)
     {
-        var slash = name.LastIndexOf('/');
-        var parent = DirectoryOf(name[..Math.Max(0, slash)]);
-        var raw = Encoding.Latin1.GetBytes(name[(slash + 1)..]);
+        var parent = DirectoryOf(ParentOf(name));
+        var raw = Encoding.Latin1.GetBytes(name[(name.LastIndexOf('/') + 1)..]);
         var valid = ValidNameOf(raw);
         var path = Path.Combine(parent, valid);
         var isReserved = parent == directory && valid == FileSelection.ResultMarker;

@@ -77,16 +77,17 @@ public sealed class JobFilesTests(ITestOutputHelper output) : IAsyncDisposable
     private async Task FillAsync()
     {
         await _cluster.OpenOnlyAsync(1);
-        var large = await _cluster.RunAsync(
-            $"{Run} --name large -- sh -c 'head -c 9M /dev/zero >huge; id >small; head -c 9M /dev/zero >/output/a'");
-        Assert.Contains("warning: task 0: not kept: huge (9", large.Error);
+        await _cluster.RunAsync(
+            $"{Run} --name large -- sh -c 'head -c 9M /dev/zero >.huge; ln -s .huge last; id >~/cached'");
         await using var small = _cluster.Start($"{Run} --name small -- id");
         await small.WaitForLineAsync("have reached this node's limit");
         await _cluster.RunAsync("controlplane job run --kubeconfig ../kubeconfig -n shop --image tools -- id");
         await _cluster.OpenOnlyAsync(null);
         Assert.Equal(0, await small.WaitForExitAsync());
-        var fetched = await _cluster.RunAsync("controlplane job fetch large; cat results/large/0/small");
-        Assert.Contains("not kept: huge", fetched.Error);
+        var fetched = await _cluster.RunAsync("controlplane job fetch large; cd results/large/0; ls; wc -c <last");
+        Assert.EndsWith($"large\nlast\n{9 << 20}", fetched.Output.Trim());
+        var excessive = await _cluster.RunAsync($"! {Run} -- sh -c 'head -c 17M /dev/zero >huge; sleep 1000'");
+        Assert.Contains("not kept: huge (", excessive.Error);
         Assert.Matches("small .* machine-2 +id", (await _cluster.RunAsync("controlplane job list --wide")).Output);
     }
 }

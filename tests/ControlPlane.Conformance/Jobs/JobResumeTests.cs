@@ -101,20 +101,19 @@ public sealed class JobResumeTests(ITestOutputHelper output) : IAsyncDisposable
     [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "jobs")]
-    public async Task A_task_resumes_from_an_older_run_if_the_last_checkpoint_did_not_fit()
+    public async Task A_task_resumes_from_an_older_run_if_the_last_was_evicted_for_its_size()
     {
         await _cluster.StartAsync(nodeCount: 1);
         _cluster.Write("model/run.sh", """
-            if [ -e /data/large ]; then head -c 9M /dev/zero >model; exit 4; fi
+            if [ -e /data/large ]; then head -c 17M /dev/zero >model; sleep 1000; fi
             if [ -e model ]; then cat model; else echo first >model; exit 3; fi
             """);
         const string run = "controlplane job run --from tools --cpus 10m --volume images:/data:ro";
         await _cluster.RunAsync($"{run} --name train --resume -- sh run.sh", exitCode: 3);
-        var large = await _cluster.RunAsync("touch ../images/large; controlplane job retry train", exitCode: 4);
+        var large = await _cluster.RunAsync("touch ../images/large; ! controlplane job retry train");
         Assert.Contains("not kept: model", large.Error);
         var resumed = await _cluster.RunAsync("rm ../images/large; controlplane job retry train");
         Assert.Equal("first", resumed.Output.Trim());
-        Assert.Contains("since those of its last run did not fit", resumed.Error);
     }
 
     private static List<int> StepsIn(string log, string verb) =>

@@ -210,26 +210,46 @@ public sealed class JobTests : IDisposable
         Assert.Contains("log-12%3A30.txt", Assert.Single(archive.Warnings));
     }
 
-    [Fact]
-    public void Of_changes_that_do_not_fit_the_newest_files_are_kept()
+    [Theory]
+    [InlineData("step-9.pt", "step-9.pt")]
+    [InlineData("../c/./step-9.pt", "step-9.pt")]
+    [InlineData("/app/c/step-9.pt", "step-9.pt")]
+    [InlineData("/output/c", ".")]
+    [InlineData("../best", "../best")]
+    [InlineData("../root/..", "..")]
+    [InlineData("../..", null)]
+    [InlineData("/application/c", null)]
+    [InlineData("/etc/passwd", null)]
+    [InlineData("last.pt", null)]
+    [InlineData("missing", null)]
+    [InlineData("../log", null)]
+    public void A_link_is_fetched_if_it_stays_inside_the_result(string target, string? expected)
     {
-        ProjectOf(("c/old", new string('1', 20_000)), ("c/new", new string('1', 20_000)), (".cache/a", ""),
-            ("src/__pycache__/a.pyc", ""));
-        File.SetLastWriteTimeUtc(_scratch["c/old"], DateTime.UnixEpoch);
-        ResultFiles.RemoveUnkept(_scratch.DirectoryPath);
-        Assert.StartsWith("c/old (", ResultFiles.Trim(_scratch.DirectoryPath, capacityBytes: 30_000).Removed);
-        var left = Directory.GetFileSystemEntries(_scratch.DirectoryPath, "*", SearchOption.AllDirectories);
-        Assert.Equal([_scratch["c"], _scratch["c/new"]], left);
+        var tar = TestImage.Layer(Link("c/last.pt", target), Link("best", "c/step-9.pt"), Link("root", "."),
+            TestImage.Text("c/step-9.pt", "9"), TestImage.Text("log", ""), TestImage.Text("log.from-directory", ""));
+        var archive = new ResultArchive(_scratch.DirectoryPath);
+        archive.Extract(new MemoryStream(tar));
+        Assert.Equal(expected, new FileInfo(_scratch["c/last.pt"]).LinkTarget);
+        Assert.Equal(expected is null, archive.Warnings.Any(warning => warning.EndsWith(": c/last.pt")));
+        Assert.Equal("9", File.ReadAllText(_scratch["best"]));
     }
 
-    [Theory]
-    [InlineData("step-90/model.pt", "step-100/model.pt", true)]
-    [InlineData("optimizer.pt", "model.pt", false)]
-    public void A_run_that_loses_only_earlier_checkpoints_is_complete(string older, string newer, bool isComplete)
+    [Fact]
+    public void A_link_is_never_the_parent_of_another()
     {
-        ProjectOf((older, new string('1', 20_000)), (newer, new string('1', 20_000)));
-        File.SetLastWriteTimeUtc(_scratch[older], DateTime.UnixEpoch);
-        Assert.Equal(isComplete, ResultFiles.Trim(_scratch.DirectoryPath, capacityBytes: 35_000).IsComplete);
+        var tar = TestImage.Layer(Link("a/b/up", "../.."), Link("a/b/up/out", "../../.."));
+        new ResultArchive(_scratch.DirectoryPath).Extract(new MemoryStream(tar));
+        Assert.Null(new DirectoryInfo(_scratch["a/b/up"]).LinkTarget);
+        Assert.Equal("../../..", new DirectoryInfo(_scratch["a/b/up/out"]).LinkTarget);
+    }
+
+    [Fact]
+    public void Of_a_directory_only_bytecode_is_left_out()
+    {
+        ProjectOf((".checkpoints/best.pt", "1"), ("src/__pycache__/a.pyc", ""));
+        ResultFiles.RemoveUnkept(_scratch.DirectoryPath);
+        var left = Directory.GetFileSystemEntries(_scratch.DirectoryPath, "*", SearchOption.AllDirectories);
+        Assert.Equal([_scratch[".checkpoints"], _scratch[".checkpoints/best.pt"]], left);
     }
 
     [Theory]
@@ -273,43 +293,29 @@ public sealed class JobTests : IDisposable
     }
 
     [Fact]
-    public void A_checkpoint_survives_other_jobs_files_and_later_runs_that_exceed_the_limit()
+    public void Every_file_is_kept_and_later_tasks_wait_unless_they_resume_from_them()
     {
         var store = new ResultStore(_scratch.DirectoryPath, limitBytes: 1_000_000, new FakeTimeProvider());
         var job = $"{Guid.NewGuid()}";
-        _ = Finish(TaskOf($"{Guid.NewGuid()}", minute: 0, resumes: false), 800_000);
-        var complete = TaskOf(job, minute: 1, resumes: true);
-        Assert.Null(Finish(complete, 500_000));
-        Assert.NotNull(Finish(TaskOf(job, minute: 2, resumes: true), 2_000_000));
-        Assert.NotNull(Finish(TaskOf(job, minute: 3, resumes: true), 2_000_000));
-        Assert.Contains(store.Stored("team"), result => $"{result.PodUid}" == complete.Metadata.Uid);
+        foreach (var minute in (int[])[1, 2, 3]) Finish(store, TaskOf("team", job, minute, resumes: true), 2_000_000);
 
-        Assert.Null(store.CheckSpace(TaskOf(job, minute: 4, resumes: true)));
-        Assert.Null(store.CheckSpace(TaskOf($"{Guid.NewGuid()}", minute: 4, resumes: false)));
-        Assert.NotNull(store.CheckSpace(TaskOf($"{Guid.NewGuid()}", minute: 4, resumes: true)));
+        var models = store.Stored("team").Select(one => new FileInfo($"{store.Find("team", $"{one}")?.Changes}/model"));
+        Assert.Equal([2_000_000, 2_000_000], models.Select(model => model.Length));
+        Assert.Null(store.CheckSpace(TaskOf("team", job, minute: 4, resumes: true)));
+        Assert.NotNull(store.CheckSpace(TaskOf("team", $"{Guid.NewGuid()}", minute: 4, resumes: false)));
+    }
 
-        string? Finish(Pod pod, int sizeBytes)
-        {
-            var directory = new PodDirectory(_scratch.DirectoryPath, pod.Metadata.Uid);
-            Directory.CreateDirectory(store.OutputOf(pod)!);
-            Directory.CreateDirectory(directory.TaskChanges);
-            _ = directory.PrepareRun("main", 0);
-            File.WriteAllText(Path.Combine(directory.TaskChanges, "model"), new string('1', sizeBytes));
-            return store.Add(pod, hasSucceeded: false);
-        }
+    [Fact]
+    public void Full_namespaces_leave_another_an_equal_part()
+    {
+        var store = new ResultStore(_scratch.DirectoryPath, limitBytes: 100_000, new FakeTimeProvider());
+        foreach (var team in (string[])["a", "b", "c", "d"]) Finish(store, NewTask(team), 150_000);
+        Assert.Null(store.CheckSpace(NewTask("e")));
+        Finish(store, NewTask("e"), 75_000);
+        Assert.Contains("this one has its part", store.CheckSpace(NewTask("e"))?.Message);
+        Assert.Null(store.CheckSpace(NewTask("f")));
 
-        static Pod TaskOf(string owner, int minute, bool resumes)
-        {
-            var pod = PodOf(owner, 0, "spec: {volumes: [{name: output, emptyDir: {}}]}");
-            var annotations = pod.Metadata.Annotations!;
-            var metadata = pod.Metadata with
-            {
-                Uid = $"{Guid.NewGuid()}",
-                CreationTimestamp = DateTimeOffset.UnixEpoch.AddMinutes(minute),
-                Annotations = resumes ? annotations.SetItem(TaskSource.Resume, $"train@{owner}") : annotations,
-            };
-            return pod with { Metadata = metadata };
-        }
+        static Pod NewTask(string team) => TaskOf(team, $"{Guid.NewGuid()}", minute: 0, resumes: false);
     }
 
     [Theory]
@@ -384,6 +390,31 @@ public sealed class JobTests : IDisposable
           annotations: {controlplane.dev/submitter: {{user}} }
         spec: {completions: 2, template: {spec: {schedulingGroup: {podGroupName: g} } } }
         """, "job")[0].Root.Deserialize(Job.TypeInfo)!;
+
+    private static TarEntry Link(string name, string target) => TestImage.Link(TarEntryType.SymbolicLink, name, target);
+
+    private void Finish(ResultStore store, Pod pod, int sizeBytes)
+    {
+        var directory = new PodDirectory(_scratch.DirectoryPath, pod.Metadata.Uid);
+        Directory.CreateDirectory(store.OutputOf(pod)!);
+        Directory.CreateDirectory(directory.TaskChanges);
+        _ = directory.PrepareRun("main", 0);
+        File.WriteAllText(Path.Combine(directory.TaskChanges, "model"), new string('1', sizeBytes));
+        store.Add(pod, hasSucceeded: false);
+    }
+
+    private static Pod TaskOf(string team, string owner, int minute, bool resumes)
+    {
+        var pod = PodOf(owner, 0, "spec: {volumes: [{name: output, emptyDir: {}}]}");
+        var annotations = pod.Metadata.Annotations!;
+        var metadata = pod.Metadata with
+        {
+            Namespace = team,
+            CreationTimestamp = DateTimeOffset.UnixEpoch.AddMinutes(minute),
+            Annotations = resumes ? annotations.SetItem(TaskSource.Resume, $"train@{owner}") : annotations,
+        };
+        return pod with { Metadata = metadata };
+    }
 
     private static Pod PodOf(string jobUid, int index, string rest) => YamlDocuments.Read($$"""
         metadata:
