@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Server.Migrations;
@@ -42,6 +43,31 @@ public sealed partial class ReleaseDataTests
         }
 
         await RequireCorrectionsAsync(upgraded, recorded);
+    }
+
+    [SlowFact]
+    public async Task A_server_that_is_killed_between_the_steps_of_the_first_encryption_finishes_it()
+    {
+        using var scratch = await ExtractAsync("33e61c5.tar.gz");
+        var recorded = await ReadSnapshotAsync(scratch);
+        await using (var first = await StartServerAsync(scratch, "server"))
+        {
+            // The recorded agent holds the migration back, so take its first step here.
+            using var early = new ApiConnection(KubeConfig.Load(scratch["server/kubeconfig"]).Resolve());
+            var status = await CallAsync("status", []);
+            Assert.Empty(status.Text("encryptionKey"));
+            await CallAsync("prepare",
+                new() { ["version"] = status.Text("version"), ["kinds"] = new JsonArray("encryption") });
+            first.KillHard();
+            await first.WaitForExitAsync();
+
+            async Task<JsonNode?> CallAsync(string action, JsonObject body) => JsonNode.Parse(await early.FetchAsync(
+                HttpMethod.Post, $"/controlplane/v1/keys/{action}", JsonBytes.Of(body), cancellationToken: Token));
+        }
+
+        await using var server = await StartServerAsync(scratch, "server");
+        using var connection = new ApiConnection(KubeConfig.Load(scratch["server/kubeconfig"]).Resolve());
+        await RequireUpgradedAsync(recorded, connection);
     }
 
     // The corrections that a server shows without an agent.

@@ -18,6 +18,7 @@ using ControlPlane.Harness;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.Controllers;
 using ControlPlane.Tests.InMemory;
+using ControlPlane.Tests.Server.Migrations;
 
 namespace ControlPlane.Tests.Apps;
 
@@ -138,7 +139,7 @@ public sealed class AppDefaultsTests
         Assert.Contains(LocalVolumeAnnotations.BackupSchedule, other.Metadata.Annotations!.Keys);
         Api.Reject = (_, _) => null;
 
-        await AppDefaultsMigration.RunAsync(Api, Stop);
+        Assert.NotEqual(0, await DyingLeader.RunAsync(Api, () => AppDefaultsMigration.RunAsync(Api, Stop)));
 
         foreach (var @namespace in namespaces)
         {

@@ -29,30 +29,17 @@ public sealed class RecordedMigrationTests
             foreach (var migration in MigrationList.All)
             {
                 await migration.RunAsync(new(undisturbed, Keys: null), Stop);
-                if (await CountDeathsAsync(migration, disturbed) > 0) interrupted.Add(migration.Name);
+                var context = new MigrationContext(disturbed, Keys: null);
+                var deathCount = await DyingLeader.RunAsync(disturbed, () => migration.RunAsync(context, Stop));
+                if (deathCount > 0) interrupted.Add(migration.Name);
             }
 
             Assert.Equal(ContentsOf(undisturbed), ContentsOf(disturbed));
         }
 
-        // The key is no object. Its rotation is resumed by the servers, as every other is.
-        Assert.Equal(MigrationList.All.Select(one => one.Name).Except(["secret-encryption"]).Order(), interrupted);
-    }
-
-    // Each attempt ends with its first write that changes the store.
-    private static async Task<int> CountDeathsAsync(Migration migration, TestApi api)
-    {
-        for (var deathCount = 0; ; deathCount++)
-        {
-            var revision = api.Revision;
-            api.AfterWrite = _ =>
-            {
-                if (api.Revision != revision) throw new IOException("killed");
-            };
-            var error = await Record.ExceptionAsync(() => migration.RunAsync(new(api, Keys: null), Stop));
-            if (error is null) return deathCount;
-            Assert.IsType<IOException>(error);
-        }
+        // The first writes no object, and no snapshot has an app with older defaults. Both have their own tests.
+        var expected = MigrationList.All.Select(one => one.Name).Except(["secret-encryption", "app-defaults"]);
+        Assert.Equal(expected.Order(), interrupted);
     }
 
     private static async Task<List<JsonObject>> ReadAsync(string recording)
@@ -69,10 +56,18 @@ public sealed class RecordedMigrationTests
                where document.Text("kind") != ""
                select document!,
             .. LastCopy(),
+            .. Binding(),
         ];
     }
 
-    // No recording has one.
+    // No recording has these.
+    private static IEnumerable<JsonObject> Binding() =>
+    [
+        TestPipeline.Parse("apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: ann, "
+            + "namespace: default, uid: ann}, roleRef: {kind: ClusterRole, name: edit}, subjects: [{kind: User, "
+            + "name: ann}]"),
+    ];
+
     private static IEnumerable<JsonObject> LastCopy() =>
         from phase in (string[])["Released", "Bound"]
         select TestPipeline.Parse($"apiVersion: v1, kind: PersistentVolume, metadata: {{name: {phase.ToLowerInvariant()}, "
