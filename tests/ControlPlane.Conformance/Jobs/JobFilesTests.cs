@@ -48,7 +48,7 @@ public sealed class JobFilesTests(ITestOutputHelper output) : IAsyncDisposable
         var result = _cluster.Scratch["model/results/train/0"];
         var files = Directory.GetFiles(result, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal)
             .Select(file => $"{Path.GetRelativePath(result, file)}={File.ReadAllText(file).Trim()}");
-        Assert.Equal(["checkpoints/runs=2", "log=output", "log.from-directory=directory"], files.Skip(1));
+        Assert.Equal([".history=x", "checkpoints/runs=2", "log=output", "log.from-directory=directory"], files.Skip(1));
 
         await _cluster.OpenOnlyAsync(1);
         var reader = await _cluster.RunAsync(

@@ -89,10 +89,12 @@ public sealed partial class ReleaseDataTests
         Assert.NotNull(balancer.Number("spec", "healthCheckNodePort"));
     }
 
+    // An aggregated role also has the rules of the roles that users have added.
     private static async Task<List<string>> ContentsOfAsync(JsonCluster api, string path) =>
     [
         .. from item in (await api.FindAsync(path)).Items("items")
            let fields = item.Where(field => field.Key is not ("metadata" or "status"))
+               .Where(field => field.Key != "rules" || !item.Has("aggregationRule"))
                .OrderBy(field => field.Key, StringComparer.Ordinal)
            select $"{item.Text("metadata", "name")}: "
                + string.Join(", ", fields.Select(field => $"{field.Key} {field.Value?.ToJsonString()}")),
