@@ -37,9 +37,7 @@ public sealed partial class ReleaseDataTests
         Assert.All(RetiredSwitches.Names, name => Assert.Equal("true", settings.Text("data", name)));
         foreach (var path in BuiltInKinds)
         {
-            var expected = await ContentsOfAsync(created, path);
-            Assert.NotEmpty(expected);
-            Assert.Empty(expected.Except(await ContentsOfAsync(upgraded, path)));
+            Assert.Equal("", string.Join('\n', await FindMissingAsync(created, upgraded, path)));
         }
 
         await RequireCorrectionsAsync(upgraded, recorded);
@@ -89,14 +87,24 @@ public sealed partial class ReleaseDataTests
         Assert.NotNull(balancer.Number("spec", "healthCheckNodePort"));
     }
 
-    // An aggregated role also has the rules of the roles that users have added.
-    private static async Task<List<string>> ContentsOfAsync(JsonCluster api, string path) =>
-    [
-        .. from item in (await api.FindAsync(path)).Items("items")
-           let fields = item.Where(field => field.Key is not ("metadata" or "status"))
-               .Where(field => field.Key != "rules" || !item.Has("aggregationRule"))
-               .OrderBy(field => field.Key, StringComparer.Ordinal)
-           select $"{item.Text("metadata", "name")}: "
-               + string.Join(", ", fields.Select(field => $"{field.Key} {field.Value?.ToJsonString()}")),
-    ];
+    // Each field that the upgraded cluster lacks. The order of a list, such as a role's rules, has no meaning.
+    private static async Task<List<string>> FindMissingAsync(JsonCluster created, JsonCluster upgraded, string path)
+    {
+        var expected = (await created.FindAsync(path)).Items("items").ToList();
+        Assert.NotEmpty(expected);
+        var stored = (await upgraded.FindAsync(path)).Items("items").ToLookup(one => one.Text("metadata", "name"));
+        return
+        [
+            .. from item in expected
+               let name = item.Text("metadata", "name")
+               from field in item
+               where field.Key is not ("metadata" or "status")
+               from value in ElementsOf(field.Value)
+               where !stored[name].SelectMany(one => ElementsOf(one[field.Key]))
+                   .Any(other => JsonNode.DeepEquals(value, other))
+               select $"{name} {field.Key} {value?.ToJsonString()}",
+        ];
+
+        static IEnumerable<JsonNode?> ElementsOf(JsonNode? value) => value is JsonArray list ? [.. list] : [value];
+    }
 }
