@@ -21,11 +21,16 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
     /// <summary>Names the repository, the build's pod and its cache, which a namespace's jobs share.</summary>
     public const string BuildName = "job-run";
 
-    /// <summary>Whether the image's <c>$HOME</c> is writable, and outside the directory that is kept.</summary>
+    /// <summary>Whether the user can write to the image's <c>$HOME</c>.</summary>
     public bool HasHome { get; init; }
 
-    /// <summary>Where Python must still find the user's packages once <c>$HOME</c> has moved, or null.</summary>
+    /// <summary>
+    /// Null unless the image's <c>$HOME</c> is the directory that is kept. A task then gets another one for its caches,
+    /// and Python must still find the user's packages here.
+    /// </summary>
     public string? PythonUserBase { get; init; }
+
+    public bool NeedsOtherHome => PythonUserBase is not null;
 
     /// <inheritdoc cref="AppVersion.Launcher"/>
     public string[] Launcher { get; init; } = [];

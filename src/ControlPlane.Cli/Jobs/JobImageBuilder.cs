@@ -65,7 +65,7 @@ internal sealed class JobImageBuilder(
         {
             Directory = built.Image.WorkingDirectory is ['/', _, ..] directory ? directory : null,
             Launcher = built.App.Launcher,
-            HasHome = built.App.UserId is not null && !isHomeKept,
+            HasHome = built.App.UserId is not null,
             PythonUserBase = isHomeKept ? built.Image.FindVariable("PYTHONUSERBASE") ?? $"{home}/.local" : null,
             Dependencies = dependencies,
             Base = baseKey is null ? null : $"@{builder.Basis!.Digest}",

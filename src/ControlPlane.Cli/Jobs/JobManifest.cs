@@ -16,6 +16,7 @@ internal static class JobManifest
     public const string OutputPath = "/output";
 
     private const string AttemptLabel = "batch.kubernetes.io/job-name";
+    private const string HomePath = "/job-home";
 
     // PyTorch's default.
     private const string MasterPort = "29500";
@@ -174,6 +175,7 @@ internal static class JobManifest
         if (request.Grace is { } grace) pod["terminationGracePeriodSeconds"] = (long)grace.TotalSeconds;
         AppVersion.SetUser(pod, container, image.UserId);
         Mount(JobMarkers.OutputVolume, OutputPath, "emptyDir", []);
+        if (image.NeedsOtherHome) Mount("home", HomePath, "emptyDir", []);
         Mount("shm", "/dev/shm", "emptyDir", new JsonObject { ["medium"] = "Memory" });
         foreach (var (index, volume) in request.Volumes.Index())
         {
@@ -248,8 +250,16 @@ internal static class JobManifest
 
         // For PyTorch's cache.
         SetVariable(container, "USER", "job");
-        if (!image.HasHome) SetVariable(container, "HOME", "/tmp");
-        if (image.PythonUserBase is { } packages) SetVariable(container, "PYTHONUSERBASE", packages);
+        if (image.NeedsOtherHome)
+        {
+            SetVariable(container, "HOME", HomePath);
+            SetVariable(container, "PYTHONUSERBASE", image.PythonUserBase!);
+        }
+        else if (!image.HasHome)
+        {
+            SetVariable(container, "HOME", "/tmp");
+        }
+
         SetVariable(container, "PET_NPROC_PER_NODE", $"{Math.Max(1, request.Gpus)}");
         if (request.Nodes > 1)
         {

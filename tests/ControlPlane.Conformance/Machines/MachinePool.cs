@@ -177,7 +177,7 @@ internal sealed class MachinePool : IAsyncDisposable
     private void AddImages()
     {
         string[] tools =
-            ["sh", "cat", "curl", "cut", "grep", "head", "hostname", "id", "seq", "sleep", "sort", "wc"];
+            ["sh", "cat", "curl", "cut", "grep", "head", "hostname", "id", "ln", "seq", "sleep", "sort", "wc"];
         foreach (var program in (string[])[.. tools, "nginx", "script", "unshare"])
         {
             Assert.SkipWhen(TestImage.FindBinary(program) is null, $"{program} is not installed");
