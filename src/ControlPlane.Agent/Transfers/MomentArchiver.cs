@@ -31,6 +31,9 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
     private readonly AmendableArchive _archive = new(output, onRead);
     private readonly byte[] _buffer = new byte[64 << 10];
     private readonly HashSet<string> _databases = [];
+
+    // A pause writes no pages back, so a later write through mmap can leave these files' ctime as it was.
+    private readonly HashSet<string> _stagedDuringPause = [];
     private Dictionary<string, bool> _isDirectoryByPath = [];
 
     // The first entry that the last walk found to be changing.
@@ -142,7 +145,7 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
             found[entry.Path] = entry.IsDirectory;
             if (obstacle is not null || !pause.IsHeld) return;
             if (_databases.Contains(entry.Path)) FindUncommitted(entry);
-            if (IsCurrent(entry)) return;
+            if (IsCurrent(entry) && !_stagedDuringPause.Contains(entry.Path)) return;
             if (!staging.HasRoomFor(entry))
             {
                 Fail(entry, "the node has no room for a copy of it");
@@ -154,6 +157,7 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
                 using var owned = content;
                 if (content is not null && RecordDatabase(entry, content)) FindUncommitted(entry);
                 staging.Update(entry, header, content, isSettled: true, () => pause.IsHeld, isPaused: true);
+                if (content is not null) _stagedDuringPause.Add(entry.Path);
             }
 
             if (!pause.IsHeld) _changing = entry.Path;
