@@ -14,7 +14,7 @@ internal sealed class VolumeWriters(PodRunner runner, IHostRuntime runtime, Time
 
     // One pause at a time, since a container can have several claims, and a process only one tracer.
     private readonly Lock _pausing = new();
-    private readonly Dictionary<string, TimeSpan> _missedAtByVolume = [];
+    private readonly Dictionary<string, (TimeSpan At, string Reason)> _missByVolume = [];
 
     public IVolumeWriters Of(PersistentVolume volume) => new OfVolume(this, volume);
 
@@ -40,13 +40,13 @@ internal sealed class VolumeWriters(PodRunner runner, IHostRuntime runtime, Time
                 select (Actor: actor, Leader: runtime.SessionOf(actor.Pod, run.Container, run.Attempt))).ToList();
             var actors = runs.Select(run => run.Actor).Distinct().ToList();
             var leaders = runs.Select(run => run.Leader).OfType<int>().ToList();
-            var hasMissed = _missedAtByVolume.TryGetValue(volume.Metadata.Uid, out var missedAt);
-            if (hasMissed && runs.Count > 0 && time.GetUptime() - missedAt < RetryInterval)
+            var hasMissed = _missByVolume.TryGetValue(volume.Metadata.Uid, out var miss);
+            if (hasMissed && runs.Count > 0 && time.GetUptime() - miss.At < RetryInterval)
             {
-                return $"{tooSlow}, or failed, less than an hour ago";
+                return $"less than an hour ago, {miss.Reason}";
             }
 
-            _missedAtByVolume.Remove(volume.Metadata.Uid);
+            _missByVolume.Remove(volume.Metadata.Uid);
             actors.ForEach(actor => actor.TogglePause());
             try
             {
@@ -55,8 +55,9 @@ internal sealed class VolumeWriters(PodRunner runner, IHostRuntime runtime, Time
                 using var pause = new ProcessPause(() => ProcessTable.FindMembers(leaders, uids), limit);
                 if (pause.IsHeld) action(pause);
                 if (pause.IsHeld) return null;
-                _missedAtByVolume[volume.Metadata.Uid] = time.GetUptime();
-                return pause.Obstacle is null ? tooSlow : $"its writers could not be paused: {pause.Obstacle}";
+                var reason = pause.Obstacle is null ? tooSlow : $"its writers could not be paused: {pause.Obstacle}";
+                _missByVolume[volume.Metadata.Uid] = (time.GetUptime(), reason);
+                return reason;
             }
             finally
             {
