@@ -11,11 +11,16 @@ internal sealed partial class ProcessPause : IDisposable
 {
     private const long Seize = 0x4206, Interrupt = 0x4207;
 
+    private static readonly TimeSpan ExitTimeout = TimeSpan.FromSeconds(1);
+
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly ManualResetEventSlim _started = new();
     private readonly ManualResetEventSlim _released = new();
     private readonly Thread _tracer;
     private volatile bool _isHeld;
+
+    // The tracer's directory below /proc.
+    private string? _tracerTask;
 
     /// <summary>Blocks until all have stopped, or until <see cref="Obstacle"/> says why they have not.</summary>
     /// <param name="findProcesses">
@@ -38,6 +43,9 @@ internal sealed partial class ProcessPause : IDisposable
     {
         _released.Set();
         _tracer.Join();
+
+        // Join returns before the kernel's thread has exited, and until then the next pause would get EPERM.
+        if (_tracerTask is { } task) _ = SpinWait.SpinUntil(() => !Directory.Exists($"/proc/{task}"), ExitTimeout);
         _started.Dispose();
         _released.Dispose();
     }
@@ -77,6 +85,7 @@ internal sealed partial class ProcessPause : IDisposable
         TimeSpan Remaining() => limit - _time.GetElapsedTime(startedAt);
         try
         {
+            _tracerTask = new FileInfo("/proc/thread-self").LinkTarget;
             StopAll(findProcesses, () => Remaining() > TimeSpan.Zero);
             _isHeld = true;
         }
