@@ -302,8 +302,8 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
                 await DecryptAsync(archive);
             });
             if (loss is not null) _warnings.Add($"metadata was lost: node {copy.LocalNode} cannot {loss}");
-            return digest == (backup.Digest ?? digest) ? copy
-                : throw new InvalidDataException("its files are not those that were backed up; use another backup");
+            await VerifyAsync(copy, digest, backup.Digest);
+            return copy;
         }
         catch (InvalidDataException invalid)
         {
@@ -326,6 +326,23 @@ internal sealed class VolumeCopier(VolumeOperation operation, VolumeAgents agent
         // The file is compressed, so its progress is scaled to the size of the data.
         void Report(long readBytes) =>
             operation.Progress = new((long)((double)readBytes / sizeBytes * totalBytes), totalBytes);
+    }
+
+    // An agent before 0.8 ignores the list of deletions in a backup of one moment, and computes another digest.
+    private async Task VerifyAsync(PersistentVolume copy, string digest, string? expected)
+    {
+        if (digest == expected) return;
+        var node = await client.FindAsync<Node>(null, copy.LocalNode!, _stop);
+        if (node is null || KeptVolume.IsSupportedBy(node))
+        {
+            if (expected is null) return;
+            throw new InvalidDataException("its files are not those that were backed up; use another backup");
+        }
+
+        var oldAgent = $"the agent of node {copy.LocalNode} is older than 0.8";
+        if (expected is not null) throw new InvalidDataException($"{oldAgent}; upgrade it, or choose another --node");
+        _warnings.Add($"{oldAgent}; if the volume has a file .controlplane-deleted, it may also have files that were "
+            + "deleted during the backup, so upgrade the agent and restore again");
     }
 
     private async Task<(string Digest, string? Loss)> TransferAsync(PersistentVolume source, PersistentVolume copy)
