@@ -48,7 +48,9 @@ internal sealed class SuspendedPods(IResourceClient client, CancellationToken st
         var team = manifest.Text("metadata", "namespace");
         var existing = await client.FindAsync<Pod>(team, manifest.Text("metadata", "name"), stop);
         if (RecordPrefix + existing?.Metadata.Uid == record.Metadata.Name) return false;
-        if (existing is null) await client.CreateAsync<Pod>(team, manifest, stop);
+
+        // NotFound means that the namespace has been deleted since.
+        if (existing is null) await client.CreateAsync<Pod>(team, manifest, stop).OrNullIfNotFound();
         await client.DeleteIfExistsAsync(record, stop);
         return true;
     }
