@@ -13,23 +13,25 @@ internal sealed class DirectoryDatabases(
     private const int OpenSnapshotsMax = 4;
 
     private readonly Dictionary<string, SqliteSnapshot> _snapshotByName = [];
+    private readonly Dictionary<SqliteSnapshot, long> _reservedBytesBySnapshot = [];
     private readonly List<(string Name, SqliteSnapshot Snapshot, List<FileStatus?> Statuses)> _unstaged = [];
 
     /// <summary>Takes a snapshot if the entry is a database.</summary>
     /// <returns>The names of its journals, which the archive must visit even if its listing lacks them.</returns>
     public IEnumerable<string> Stage(string name)
     {
+        if (_reservedBytesBySnapshot.Count > 0) ReleaseArchived();
         if (_snapshotByName.ContainsKey(name) || !SqliteSnapshot.IsDatabase(directory, name)) return [];
         var snapshot = new SqliteSnapshot(directory, name, staging, onProgress);
         var statuses = snapshot.ReadStatuses();
         var sizeBytes = snapshot.Names.Sum(file => FileSyscalls.StatusOf(directory, file)?.AllocatedBytes ?? 0);
-        var hasRoom = sizeBytes < StagingBytesMax(staging);
-        if (!hasRoom || _snapshotByName.Values.Distinct().Count() == OpenSnapshotsMax)
+        if (_reservedBytesBySnapshot.Count == OpenSnapshotsMax || !StagingBudget.Shared.TryReserve(staging, sizeBytes))
         {
             _unstaged.Add((name, snapshot, statuses));
             return [];
         }
 
+        _reservedBytesBySnapshot[snapshot] = sizeBytes;
         foreach (var file in snapshot.Names) _snapshotByName[file] = snapshot;
         missed.OnSnapshot(snapshot.Names.Select(file => $"{path}/{file}"));
         if (!snapshot.TryTake()) missed.Add($"{path}/{name}", "changed");
@@ -57,14 +59,16 @@ internal sealed class DirectoryDatabases(
     public void Dispose()
     {
         foreach (var snapshot in _snapshotByName.Values.Distinct()) snapshot.Dispose();
+        _snapshotByName.Clear();
+        ReleaseArchived();
     }
 
-    // A snapshot must not cause DiskPressure, which starts at 10% free. A node that has it anyway still gets backups.
-    public static long StagingBytesMax(string directory)
+    private void ReleaseArchived()
     {
-        var disk = new DriveInfo(directory);
-        var freeBytes = disk.AvailableFreeSpace;
-        var spareBytes = freeBytes - disk.TotalSize / 10;
-        return (spareBytes > 0 ? spareBytes : freeBytes) / 2;
+        foreach (var snapshot in _reservedBytesBySnapshot.Keys.Except(_snapshotByName.Values).ToList())
+        {
+            StagingBudget.Shared.Adjust(-_reservedBytesBySnapshot[snapshot]);
+            _reservedBytesBySnapshot.Remove(snapshot);
+        }
     }
 }

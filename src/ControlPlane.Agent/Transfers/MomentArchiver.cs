@@ -146,7 +146,7 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
             if (obstacle is not null || !pause.IsHeld) return;
             if (_databases.Contains(entry.Path)) FindUncommitted(entry);
             if (IsCurrent(entry) && !_stagedDuringPause.Contains(entry.Path)) return;
-            if (!staging.HasRoomFor(entry))
+            if (!staging.TryReserve(entry))
             {
                 Fail(entry, "the node has no room for a copy of it");
                 return;
@@ -218,7 +218,7 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
     private void CatchUp(VolumeEntry entry, bool mustStream)
     {
         if (IsCurrent(entry)) return;
-        if (entry.IsFile && staging.HasRoomFor(entry)) Copy(entry, isStreamed: false);
+        if (entry.IsFile && staging.TryReserve(entry)) Copy(entry, isStreamed: false);
         else if (!entry.IsFile || mustStream || IsSettled(entry)) Copy(entry, isStreamed: true);
     }
 

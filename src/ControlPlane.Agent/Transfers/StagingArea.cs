@@ -29,9 +29,9 @@ internal sealed class StagingArea(string root) : IDisposable
     private readonly Dictionary<string, StagedEntry> _byPath = [];
     private long _fileCount;
     private long _usedBytes;
+    private long _reservedBytes;
 
-    /// <summary>The most that the copies may take. A node that has DiskPressure anyway still gets backups.</summary>
-    public long CapacityBytes { get; init; } = DirectoryDatabases.StagingBytesMax(root);
+    public StagingBudget Budget { get; init; } = StagingBudget.Shared;
 
     /// <summary>Deletes what the backups of an agent that was killed have left.</summary>
     public static void CleanUp(string root)
@@ -45,8 +45,16 @@ internal sealed class StagingArea(string root) : IDisposable
     public bool Has(VolumeEntry entry) =>
         Find(entry.Path) is { IsSettled: true } staged && staged.Version == entry.Version;
 
-    public bool HasRoomFor(VolumeEntry entry) => !entry.IsFile
-        || _usedBytes - (Find(entry.Path)?.AllocatedBytes ?? 0) + entry.Status.AllocatedBytes <= CapacityBytes;
+    /// <summary>Reserves the space for the entry's next <see cref="Update"/>.</summary>
+    public bool TryReserve(VolumeEntry entry)
+    {
+        if (!entry.IsFile) return true;
+        var neededBytes = _usedBytes - (Find(entry.Path)?.AllocatedBytes ?? 0) + entry.Status.AllocatedBytes;
+        if (neededBytes <= _reservedBytes) return true;
+        if (!Budget.TryReserve(root, neededBytes - _reservedBytes)) return false;
+        _reservedBytes = neededBytes;
+        return true;
+    }
 
     /// <summary>Creates or updates an entry's copy, and writes only the blocks that differ.</summary>
     /// <param name="mayContinue">See <see cref="StagedFile.TryUpdate"/>.</param>
@@ -78,6 +86,7 @@ internal sealed class StagingArea(string root) : IDisposable
         var sizeBytes = RandomAccess.GetLength(file.Copy);
         var allocatedBytes = FileSyscalls.StatusOf((int)file.Copy.DangerousGetHandle(), "")?.AllocatedBytes ?? 0;
         _usedBytes += allocatedBytes - (earlier?.AllocatedBytes ?? 0);
+        SetReservation(_usedBytes);
         _byPath[entry.Path] = new StagedEntry(header with { SizeBytes = sizeBytes }, entry.Version,
             isSettled && isWhole, entry.Status.LinkCount > 1, copy, allocatedBytes)
         {
@@ -93,6 +102,7 @@ internal sealed class StagingArea(string root) : IDisposable
         if (!_byPath.Remove(path, out var staged) || staged.Copy is null) return;
         File.Delete(staged.Copy);
         _usedBytes -= staged.AllocatedBytes;
+        SetReservation(_usedBytes);
     }
 
     public void RemoveOthers(Dictionary<string, bool> remaining)
@@ -106,6 +116,19 @@ internal sealed class StagingArea(string root) : IDisposable
     public void Dispose()
     {
         foreach (var file in _appended) file.Dispose();
-        RecursiveDelete.Delete(_directory);
+        try
+        {
+            RecursiveDelete.Delete(_directory);
+        }
+        finally
+        {
+            SetReservation(0);
+        }
+    }
+
+    private void SetReservation(long bytes)
+    {
+        Budget.Adjust(bytes - _reservedBytes);
+        _reservedBytes = bytes;
     }
 }

@@ -194,8 +194,9 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
         using var archive = File.Create(_scratch["tar"]);
         using var volume = VolumeArchiver.OpenBelow(_scratch["volume"], ".");
         var missed = new MissedFiles();
+        var budget = new StagingBudget(_ => _stagingBytes);
         string digest;
-        using (var staging = new StagingArea(_scratch.DirectoryPath) { CapacityBytes = _stagingBytes })
+        using (var staging = new StagingArea(_scratch.DirectoryPath) { Budget = budget })
         {
             var archiver = new MomentArchiver((int)volume.DangerousGetHandle(), archive, staging, _ => { });
             digest = archiver.Write(this, missed);
@@ -206,6 +207,7 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
         writer.Write(new(archive));
         Assert.Equal(digest, MomentArchiver.DigestOf(_scratch["copy"], _ => { }));
         Assert.Empty(Directory.GetDirectories(_scratch.DirectoryPath, ".staging-*"));
+        Assert.True(budget.TryReserve(_scratch.DirectoryPath, _stagingBytes));
         return missed.Summary;
     }
 
