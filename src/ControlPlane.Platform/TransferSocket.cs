@@ -87,8 +87,9 @@ internal sealed class TransferSocket(WebSocket socket)
 /// <summary>An agent's progress. The last report has a digest or an error.</summary>
 /// <param name="Loss">The first owner or attribute that an import could not set, as a phrase after "cannot".</param>
 /// <param name="Missed">What an export has missed because it changed meanwhile, as a clause.</param>
+/// <param name="HasMissedPause">Whether an export has missed its pause, which the agent will not retry soon.</param>
 internal sealed record TransferReport(long DoneBytes, long TotalBytes, string? Digest = null, string? Error = null,
-    string? Loss = null, string? Missed = null);
+    string? Loss = null, string? Missed = null, bool HasMissedPause = false);
 
 /// <summary>The error in an agent's report, as opposed to one of the archive's stream.</summary>
 internal sealed class TransferException(string message) : IOException(message);

@@ -22,6 +22,9 @@ internal sealed class MissedFiles
     /// <summary>Limits the files that the archive keeps open in case they are deleted.</summary>
     public DescriptorBudget Budget { get; init; } = DescriptorBudget.Shared;
 
+    /// <summary>Whether the writers could not be paused, or not for long enough.</summary>
+    public bool HasMissedPause { get; set; }
+
     /// <summary>A clause that names the first few, or null if there are none.</summary>
     public string? Summary => _count == 0 ? null
         : string.Join(", ", _examples) + (_count > ExamplesMax ? $", and {_count - ExamplesMax} more changed" : "");

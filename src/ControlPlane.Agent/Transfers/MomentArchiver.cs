@@ -42,6 +42,8 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
     // The first SQLite database that the last walk found within a transaction that no journal can undo.
     private string? _uncommitted;
 
+    private bool _hasMissedPause;
+
     /// <summary>Returns the digest that a backup of an idle directory would have.</summary>
     public static string DigestOf(string directory, Action<int> onRead)
     {
@@ -66,6 +68,7 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
         if (CaptureMoment(writers) is { } obstacle)
         {
             missed.Add(_changing ?? ".", $"changed, and {obstacle}");
+            missed.HasMissedPause = _hasMissedPause;
             Walk(entry => CatchUp(entry, mustStream: true));
         }
 
@@ -118,7 +121,12 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
         while (true)
         {
             string? obstacle = null;
-            if (writers.Pause(pause => obstacle = StageLastChanges(pause)) is { } missedPause) return missedPause;
+            if (writers.Pause(pause => obstacle = StageLastChanges(pause)) is { } missedPause)
+            {
+                _hasMissedPause = true;
+                return missedPause;
+            }
+
             if (obstacle is not null || _uncommitted is null) return obstacle;
             _changing = _uncommitted;
             if (_time.GetElapsedTime(startedAt) > CommitTimeout) return "it has uncommitted pages and no journal";

@@ -81,7 +81,13 @@ internal sealed class VolumeTransfers(
                 TransferSocket.Digest => await DigestAsync(session, path),
                 _ => throw new IOException($"unknown operation {request.VolumeOperation}; upgrade the agent"),
             };
-            return session.Progress with { Digest = digest, Loss = session.Loss, Missed = session.Missed.Summary };
+            return session.Progress with
+            {
+                Digest = digest,
+                Loss = session.Loss,
+                Missed = session.Missed.Summary,
+                HasMissedPause = session.Missed.HasMissedPause,
+            };
         }
         catch (Exception failure)
         {

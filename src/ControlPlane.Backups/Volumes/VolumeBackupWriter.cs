@@ -100,6 +100,11 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
         return await BackupsIn(team).PruneAsync(_client, team, newest, await LacksMountAsync());
     }
 
+    /// <summary>After a missed pause, the agent does not pause for an hour, so a retry would fail too.</summary>
+    /// <param name="attempt">The one that was incomplete, from 1.</param>
+    public static bool MayRetry(TransferReport report, int attempt, TimeSpan elapsed) =>
+        !report.HasMissedPause && attempt < AttemptsMax && elapsed < RetryPeriod;
+
     // Agents do so since the release in which they began to keep volumes.
     private async Task<bool> CanPauseAsync(PersistentVolume volume) =>
         await _client.FindAsync<Node>(null, volume.LocalNode!, _stop) is { } node && KeptVolume.IsSupportedBy(node);
@@ -169,7 +174,7 @@ internal sealed class VolumeBackupWriter(VolumeOperation operation, VolumeAgents
         {
             await export(plain);
             if (operation.Progress.Missed is null) return;
-            var mayRetry = attempt < AttemptsMax && operation.Time.GetElapsedTime(started) < RetryPeriod;
+            var mayRetry = MayRetry(operation.Progress, attempt, operation.Time.GetElapsedTime(started));
             if (mayRetry) throw new VolumeChangedException();
             await stored.MarkIncompleteAsync(file);
         }

@@ -254,6 +254,13 @@ public sealed class VolumeOperationTests : IDisposable
     }
 
     [Fact]
+    public void An_incomplete_backup_is_uploaded_again_unless_it_has_missed_its_pause()
+    {
+        Assert.True(VolumeBackupWriter.MayRetry(new(0, 0), 1, TimeSpan.Zero));
+        Assert.False(VolumeBackupWriter.MayRetry(new(0, 0, HasMissedPause: true), 1, TimeSpan.Zero));
+    }
+
+    [Fact]
     public Task A_download_that_goes_silent_times_out() => Assert.ThrowsAsync<TimeoutException>(
         () => StreamPipe.CountAsync(new Pipe().Reader.AsStream(), _ => { },
             input => input.CopyToAsync(Stream.Null, Stop), Stop, TimeSpan.FromMilliseconds(1)));
