@@ -64,8 +64,22 @@ internal sealed class AmendableArchive(Stream output, Action<int> onRead)
 
         var identity = $"{path}\0{(int)header.Kind}\0{header.Target}\0{header.SizeBytes}\0{contentHash}";
         var hash = BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData(Encoding.Latin1.GetBytes(identity)));
-        _byPath[path] = new Written(version, isSettled, hash);
+        _byPath[path] = new Written(version, isSettled, hash, contentHash);
     }
+
+    /// <summary>Reads as much of a file as its header says, and sends nothing.</summary>
+    public UInt128 HashOf(LayerEntry header, SafeFileHandle content)
+    {
+        using var digest = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var segments = VolumeArchiver.SegmentsOf(content, header);
+        VolumeArchiver.Read(content, segments, digest, Stream.Null, _ => onRead(0), _buffer);
+        return BinaryPrimitives.ReadUInt128LittleEndian(digest.GetHashAndReset());
+    }
+
+    /// <summary>Returns whether a file still starts with the bytes that were added under this header.</summary>
+    public bool HasStartOf(LayerEntry header, SafeFileHandle content) =>
+        HashOf(header, content) == _byPath[header.Name].ContentHash
+        && RandomAccess.GetLength(content) >= header.SizeBytes;
 
     /// <summary>Writes the list of deleted paths. Call it once.</summary>
     /// <param name="isDirectoryByPath">The paths that remain.</param>
@@ -96,5 +110,5 @@ internal sealed class AmendableArchive(Stream output, Action<int> onRead)
         }
     }
 
-    private readonly record struct Written(EntryVersion Version, bool IsSettled, UInt128 Hash);
+    private readonly record struct Written(EntryVersion Version, bool IsSettled, UInt128 Hash, UInt128 ContentHash);
 }

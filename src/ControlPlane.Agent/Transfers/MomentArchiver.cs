@@ -39,6 +39,9 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
     // The first entry that the last walk found to be changing.
     private string? _changing;
 
+    // All of those entries.
+    private readonly HashSet<string> _changingPaths = [];
+
     // The first SQLite database that the last walk found within a transaction that no journal can undo.
     private string? _uncommitted;
 
@@ -67,9 +70,9 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
         Walk(StreamIfIdle);
         if (CaptureMoment(writers) is { } obstacle)
         {
-            missed.Add(_changing ?? ".", $"changed, and {obstacle}");
+            var changing = _changing ?? ".";
+            if (!FinishWithoutPause()) missed.Add(changing, $"changed, and {obstacle}");
             missed.HasMissedPause = _hasMissedPause;
-            Walk(entry => CatchUp(entry, mustStream: true));
         }
 
         staging.RemoveOthers(_isDirectoryByPath);
@@ -112,6 +115,50 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
         if (StageDuringPause(writers) is { } obstacle) return obstacle;
         _changing = staging.FindRewritten(() => onRead(0));
         return _changing is null ? null : "it is too large to compare during a pause";
+    }
+
+    /// <summary>Archives or stages every entry that is not current.</summary>
+    /// <returns>Whether that is of one moment: the volume is at rest, apart from one file that only grows.</returns>
+    private bool FinishWithoutPause()
+    {
+        // Their versions prove nothing once the writers run again.
+        foreach (var path in _stagedDuringPause) staging.Remove(path);
+        Thread.Sleep(SettleTime + ClockTick);
+        Walk(entry => CatchUp(entry, mustStream: false));
+        if (_changingPaths.Count == 0 && _uncommitted is null) return true;
+
+        var growing = _changingPaths.Count == 1 ? _changing : null;
+        var isAppendOnly = false;
+        Walk(entry =>
+        {
+            if (entry.IsFile && entry.Path == growing) isAppendOnly = StreamGrowing(entry);
+            else CatchUp(entry, mustStream: true);
+        });
+        if (!isAppendOnly || !IsRestConstant()) return false;
+
+        // The entries that were visited before that file must not have changed while it was read.
+        var archived = _isDirectoryByPath;
+        Walk(_ => { });
+        _isDirectoryByPath = archived;
+        return IsRestConstant();
+
+        bool IsRestConstant() => _uncommitted is null && _changingPaths.All(path => path == growing);
+    }
+
+    /// <returns>Whether the file was only appended to, so that the archive has a state that it once had.</returns>
+    private bool StreamGrowing(VolumeEntry entry)
+    {
+        if (entry.Describe(_buffer, out var opened) is not { } start) return false;
+        using var content = opened;
+        if (content is null) return false;
+
+        // Hashed before the size is chosen, since a later write to the start could refer to data beyond that size.
+        var startHash = _archive.HashOf(start, content);
+        var header = start with { SizeBytes = RandomAccess.GetLength(content) };
+        staging.Remove(entry.Path);
+        _archive.Add(header, content, entry.Version, isSettled: false, hasLinks: false);
+        if (SqliteSnapshot.HasSignature(content) || header.SizeBytes < start.SizeBytes) return false;
+        return _archive.HashOf(start, content) == startHash && _archive.HasStartOf(header, content);
     }
 
     // A transaction without a journal cannot be undone, so a pause that has met one is repeated.
@@ -191,6 +238,7 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
         var found = new Dictionary<string, bool>(_isDirectoryByPath.Count);
         string? file = null;
         string? directory = null;
+        _changingPaths.Clear();
         _uncommitted = null;
         VolumeEntry.Walk(root, Visit, Leave);
         _isDirectoryByPath = found;
@@ -207,13 +255,16 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
             var isConstant = !HasChangedSince(entry, settledBefore) && IsCurrent(entry)
                 && (!entry.IsFile || entry.Refresh()?.Version == entry.Version);
             if (isConstant) return;
+            _changingPaths.Add(entry.Path);
             if (entry.IsDirectory) directory ??= entry.Path;
             else file ??= entry.Path;
         }
 
         void Leave(VolumeEntry entry)
         {
-            if (HasChangedSince(entry, settledBefore)) directory ??= entry.Path;
+            if (!HasChangedSince(entry, settledBefore)) return;
+            _changingPaths.Add(entry.Path);
+            directory ??= entry.Path;
         }
     }
 

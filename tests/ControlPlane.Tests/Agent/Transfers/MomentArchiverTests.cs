@@ -70,7 +70,7 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
 
         _beforePause = () => Run("echo 2 >>volume/idle");
         await ShellAsync("echo 2 >volume/busy");
-        Assert.Equal("./idle changed, and the node has no room for a copy of it", BackUp());
+        Assert.Null(BackUp());
         await ShellAsync("diff -r volume copy");
     }
 
@@ -95,12 +95,31 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
     [Fact(Explicit = true)]
     public async Task A_missed_pause_resumes_the_writer_and_gives_an_incomplete_backup_with_every_file()
     {
-        await StartAsync("echo writing; while :; do echo . >>volume/log; done");
+        await StartAsync("echo writing; while :; do echo . >>volume/log; echo . >>volume/other; done");
         _pauseLimit = TimeSpan.FromMilliseconds(5);
         Assert.Matches("^./log changed, and (the pause was too short|they did not stop in time)$", BackUp());
         var copiedBytes = new FileInfo(_scratch["copy/log"]).Length;
         await Eventually.UntilAsync(
             () => new FileInfo(_scratch["volume/log"]).Length > copiedBytes + 100, () => "the writer is still stopped");
+    }
+
+    [Fact(Explicit = true)]
+    public async Task A_volume_that_has_come_to_rest_is_whole_after_a_missed_pause()
+    {
+        await ShellAsync("mkdir volume; echo 1 | tee volume/a >volume/b");
+        _pauseLimit = TimeSpan.Zero;
+        Assert.Null(BackUp());
+        await ShellAsync("diff -r volume copy");
+    }
+
+    [Fact(Explicit = true)]
+    public async Task One_growing_file_is_whole_without_a_pause_and_without_staging()
+    {
+        await StartAsync("echo 1 >volume/log; echo writing; while :; do echo . >>volume/log; sleep 0.01; done");
+        _pauseLimit = TimeSpan.Zero;
+        _stagingBytes = 0;
+        Assert.Null(BackUp());
+        await ShellAsync("test -s copy/log; cmp -n $(stat -c %s copy/log) copy/log volume/log");
     }
 
     [Fact(Explicit = true)]
