@@ -54,6 +54,15 @@ internal sealed class ResultStore(string data, long limitBytes, TimeProvider tim
     public long? PendingBytesOf(Pod pod) => OutputOf(pod) is { } output && Directory.Exists(output)
         ? SizeOf(output, DirectoryOf(pod).TaskChanges) : null;
 
+    /// <summary>Returns the size of the earlier runs that <see cref="Add"/> will delete for a running pod.</summary>
+    public long ReplacedBytesOf(Pod pod)
+    {
+        if (TaskSource.ResumedBy(pod.Metadata) is null || Describe(pod) is not { } own) return 0;
+        var @namespace = pod.Metadata.Namespace!;
+        return EarlierRunsOf(@namespace, own).Skip(RunsMax - 1)
+            .Sum(old => _sizes.TryGetValue((@namespace, old), out var size) ? size.Value : 0L);
+    }
+
     /// <summary>Moves all of a finished pod's files into the store. Idempotent.</summary>
     public void Add(Pod pod, bool hasSucceeded)
     {

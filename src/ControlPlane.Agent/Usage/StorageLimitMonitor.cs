@@ -50,7 +50,8 @@ internal sealed class StorageLimitMonitor(
             .Where(one => one.Bytes is not null);
         foreach (var team in writers.GroupBy(one => one.Actor.Pod.Metadata.Namespace!))
         {
-            var totalBytes = results.UsedBytes(team.Key) + team.Sum(one => one.Bytes ?? 0);
+            var replacedBytes = team.Sum(one => results.ReplacedBytesOf(one.Actor.Pod));
+            var totalBytes = results.UsedBytes(team.Key) - replacedBytes + team.Sum(one => one.Bytes ?? 0);
             if (totalBytes / 2 <= results.LimitBytes) continue;
             runner.Evict(team.MaxBy(one => one.Bytes).Actor, StopCause.DiskShort, "The namespace's results exceed "
                 + $"twice this node's limit of {ByteSize.Format(results.LimitBytes)}; write large files to a volume");

@@ -302,6 +302,8 @@ public sealed class JobTests : IDisposable
         var models = store.Stored("team").Select(one => new FileInfo($"{store.Find("team", $"{one}")?.Changes}/model"));
         Assert.Equal([2_000_000, 2_000_000], models.Select(model => model.Length));
         Assert.Null(store.CheckSpace(TaskOf("team", job, minute: 4, resumes: true)));
+        var replacedBytes = store.ReplacedBytesOf(TaskOf("team", job, minute: 4, resumes: true));
+        Assert.InRange(replacedBytes, 1L, store.UsedBytes("team") - 1);
         Assert.NotNull(store.CheckSpace(TaskOf("team", $"{Guid.NewGuid()}", minute: 4, resumes: false)));
     }
 
