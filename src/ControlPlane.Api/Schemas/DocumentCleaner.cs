@@ -275,7 +275,9 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
     {
         if (patch is null) return ApiErrors.BadRequest($"{CannotBeHandled(kind)}: {problem}");
         var errors = new FieldErrors();
-        errors.Invalid("patch", patch.ToJsonString(), problem);
+
+        // The problem names the field. The patch would bury it, and can have the values of a Secret.
+        errors.Invalid("patch", "{…}", problem);
         return ApiErrors.Invalid(new GroupVersionKind("", "", ""), "", errors);
     }
 }

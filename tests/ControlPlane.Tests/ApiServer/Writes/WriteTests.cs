@@ -245,7 +245,7 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
         Assert.Equal(422, code);
         var cause = Assert.Single(response!["details"]!["causes"]!.AsArray())!;
         Assert.Equal("patch", cause["field"]!.ToString());
-        Assert.Contains("cannot restore map from string", cause["message"]!.ToString());
+        Assert.StartsWith("Invalid value: {…}: cannot restore map from string", cause["message"]!.ToString());
     }
 
     [Fact]
