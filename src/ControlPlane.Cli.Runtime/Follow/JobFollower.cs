@@ -293,7 +293,11 @@ internal sealed class JobFollower
         // Skip repeated warnings, and BackOff, which the pod's status already shows.
         if (warning.Reason == "BackOff" || !_warnings.Add($"{uid} {warning.Reason} {warning.Message}")) return;
         var source = _jobs.TryGetValue(uid, out var job) ? job.Label : warning.InvolvedObject.Name ?? "";
-        _printer.PrintStatus(source, $"{warning.Reason}: {warning.Message}", Color.Yellow);
+
+        // The event of a failed container ends with its last lines, which the followed log has too.
+        var message = warning.Reason == "Failed" && warning.Message?.Split('\n') is [var first, .., var last]
+            ? $"{first} {last}" : warning.Message;
+        _printer.PrintStatus(source, $"{warning.Reason}: {message}", Color.Yellow);
     }
 
     private void ReportFinished()
