@@ -155,9 +155,16 @@ internal sealed partial class Applier(
         return new(patched, isUnchanged ? "unchanged" : "configured");
     }
 
-    /// <exception cref="ManifestException">The server does not serve the kind.</exception>
+    /// <exception cref="ManifestException">The server does not serve the kind, or no URL can name it.</exception>
     public async Task<ResourceDescriptor> ResourceOf(ManifestItem manifest, CancellationToken cancellationToken)
     {
+        // An HTTP server aborts a request with a NUL in its path, which would look like a lost connection.
+        if (manifest.Name.Contains('\0') || manifest.Namespace.Contains('\0'))
+        {
+            var field = manifest.Name.Contains('\0') ? "metadata.name" : "metadata.namespace";
+            throw Invalid(manifest, field, $"{field} has a NUL character", "remove it");
+        }
+
         var kind = manifest.Kind;
         if (KindTable.Served.TryFind(kind, out var builtIn)) return builtIn;
         if (kind.Group == "kustomize.config.k8s.io")

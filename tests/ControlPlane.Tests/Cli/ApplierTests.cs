@@ -81,6 +81,8 @@ public sealed class ApplierTests : IDisposable
         "x.yaml:3: metadata.name is missing; apply needs a fixed name: replace generateName with name")]
     [InlineData("apiVersion: batch/v1\nkind: Job\nmetadata:\n  name: x\n  namespace: other\n",
         "x.yaml:5: the file specifies namespace \"other\", the command line \"demo\"")]
+    [InlineData("apiVersion: batch/v1\nkind: Job\nmetadata:\n  name: \"a\\u0000b\"\n",
+        "x.yaml:4: metadata.name has a NUL character; remove it")]
     public async Task An_invalid_manifest_is_rejected_before_any_request(string yaml, string expected)
     {
         var rejection = await Assert.ThrowsAsync<ManifestException>(() => ApplyAsync(yaml));
