@@ -221,6 +221,7 @@ public sealed class AgentHost : IAsyncDisposable
         Status = new(options.DataDirectory, options.Client, options.Time)
         {
             Volumes = () => _parts.ExternalVolumes?.Usage(),
+            Gpus = () => _parts.Gpus?.Statuses,
             Network = _parts.Network,
             Disk = _parts.Disk,
         },

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Agent.Devices;
 using ControlPlane.Agent.History;
 using ControlPlane.Agent.Networking;
 using ControlPlane.Agent.Nodes;
@@ -28,6 +29,8 @@ internal sealed record AgentParts(
     public HostNetworking? Network { get; init; }
 
     public DiskProbe? Disk { get; init; }
+
+    public GpuSupervisor? Gpus { get; init; }
 
     public Func<NodePressure> Pressure { get; init; } = () => default;
 

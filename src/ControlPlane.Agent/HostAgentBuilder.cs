@@ -47,6 +47,11 @@ internal sealed class HostAgentBuilder(
     private readonly TimeProvider _time = options.Time;
     private readonly ILogger _logger = options.Logger;
 
+    // Under containerd, NVIDIA's runtime provides the GPUs.
+    private readonly GpuMonitor? _gpus =
+        options.Runtime != AgentRuntime.Oci && options.Capacity is null && DriverFiles.HostHasGpu()
+            ? new(tasks, options.Time) : null;
+
     private ResultStore Results =>
         field ??= new(_data, options.JobResultsBytes ?? new DriveInfo(_data).TotalSize / 10, _time);
 
@@ -87,12 +92,28 @@ internal sealed class HostAgentBuilder(
             History = new HistorySearch(history, retention.LogsOf, _time),
             Network = host.Network,
             Disk = components.Add(new DiskProbe(_data, tasks, _time)),
+            Gpus = _gpus is null ? null : AddGpus(_gpus, host, runtime, runner),
             Pressure = () => NodePressure.Of(_data) with
             {
                 Limitations = runtime.Limitations,
                 IsShuttingDown = runner.IsShuttingDown,
+                GpuFaults = _gpus is null ? null : host.Devices.BuiltInGpus?.Latest?.Describe() ?? "",
+                LacksGpuDriver = host.Devices.BuiltInGpus?.Latest?.IsDriverMissing == true,
             },
         };
+    }
+
+    private GpuSupervisor AddGpus(GpuMonitor monitor, HostServices host, IHostRuntime runtime, PodRunner runner)
+    {
+        var supervisor = components.Add(new GpuSupervisor(monitor, runner, _data, _client, host.Journal, tasks, _time));
+        monitor.IsReplaced = () => host.Devices.BuiltInGpus is null;
+        monitor.OnReading = supervisor.Observe;
+        monitor.FindPodOfSession = session => runner.Actors.FirstOrDefault(actor => actor.Running()
+            .Any(run => runtime.SessionOf(actor.Pod, run.Container, run.Attempt) == session))?.Uid;
+        runner.OnFailing = supervisor.Diagnose;
+        components.Add(monitor);
+        components.Add(new GpuLabeler(monitor, _data, _client, tasks));
+        return supervisor;
     }
 
     private HostServices AddHostServices(NodeIdentity identity)
@@ -122,7 +143,7 @@ internal sealed class HostAgentBuilder(
         var context = new VolumeContext(kubelet, sources, journal, options.UsageInterval * 3, _time, _logger);
         var volumes = components.Add(new ExternalVolumes(_data, storage, context, tasks));
 
-        var devices = new DeviceInventory(_data, tasks, _time);
+        var devices = new DeviceInventory(_data, tasks, _time) { GpuMonitor = _gpus };
         components.Add(new DeviceRegistrar(kubelet.DevicePlugins, devices, _client, name, journal, tasks, _time));
         components.Add(new PluginWatcher(kubelet.PluginsRegistry, [volumes.Drivers, devices], journal, tasks, _time));
         return new(kubelet, servers, info, journal, sources, network, logs, exporter, volumes, devices);

@@ -1,4 +1,5 @@
 using ControlPlane;
+using ControlPlane.Cli.Daemons;
 using ControlPlane.Cli.Git;
 using ControlPlane.Cli.Hosting;
 using ControlPlane.Cli.Runtime;
@@ -13,6 +14,7 @@ if (!hasForeignHandlers) SystemRoots.Defer();
 ThreadPool.SetMinThreads(Environment.ProcessorCount + 1, 1);
 HttpClient.DefaultProxy = new EnvironmentProxy(Environment.GetEnvironmentVariable);
 var terminal = Terminal.OfProcess();
+if (args is [GpuProbeProcess.Argument]) return GpuProbeProcess.Run(terminal);
 if (RemoteHelper.AddressOf(args) is { } address)
 {
     var progress = terminal.OnlyErrors();

@@ -20,6 +20,9 @@ internal sealed class JsonCluster(string kubeconfig) : IDisposable
 
     public Task DeleteAsync(string path) => _connection.FetchAsync(HttpMethod.Delete, path);
 
+    public async Task<string> ReadTextAsync(string path) =>
+        Encoding.UTF8.GetString(await _connection.FetchAsync(HttpMethod.Get, path));
+
     /// <summary>Returns null if the object does not exist.</summary>
     public async Task<JsonObject?> FindAsync(string path)
     {

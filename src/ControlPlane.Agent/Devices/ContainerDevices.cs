@@ -14,6 +14,9 @@ internal sealed record ContainerDevices(DeviceGrant Grant, IReadOnlyList<string>
     /// <summary>Whether the container gets the host's own device nodes, and so numbers GPUs as the host does.</summary>
     public bool HasHostDevices { get; init; }
 
+    /// <summary>Whether it has the driver's libraries anyway: as a host process, or through its manifest.</summary>
+    public bool HasOwnDriver { get; init; }
+
     public bool NeedsRuntimeSupport => NeedsNvidiaRuntime || Ignored.Count > 0;
 
     public IEnumerable<BindMount> Mounts => Grant.Mounts
@@ -27,7 +30,7 @@ internal sealed record ContainerDevices(DeviceGrant Grant, IReadOnlyList<string>
         Pod pod, Container container, List<DeviceAssignment> assignments, bool isHostProcess)
     {
         var grant = new DeviceGrant();
-        foreach (var assignment in assignments) grant.MergeFrom(assignment.Grant);
+        foreach (var assignment in assignments.Where(one => !one.IsBuiltIn)) grant.MergeFrom(assignment.Grant);
         var devices = new ContainerDevices(grant, CdiSpecs.Resolve(grant, CdiSpecs.Directories));
         if (devices.Mounts.FirstOrDefault(one => !Path.Exists(one.Source) || one.Target is not ['/', ..]) is { } bad)
         {
@@ -52,6 +55,7 @@ internal sealed record ContainerDevices(DeviceGrant Grant, IReadOnlyList<string>
         {
             NeedsNvidiaRuntime = hasOnlyVariable && !mountsDriver,
             HasHostDevices = isPrivileged || isHostProcess || mountsDriver,
+            HasOwnDriver = isHostProcess || mountsDriver,
         };
     }
 
@@ -76,7 +80,8 @@ internal sealed record ContainerDevices(DeviceGrant Grant, IReadOnlyList<string>
 
     // The strategies "envvar" and "volume-mounts" of NVIDIA's plug-in.
     private static bool IsOnlyNvidiaVariable(DeviceAssignment assignment) =>
-        assignment.Grant.Variables.GetValueOrDefault(GpuVariables.Runtime, "") is not ("" or "void" or "none")
+        !assignment.IsBuiltIn
+        && assignment.Grant.Variables.GetValueOrDefault(GpuVariables.Runtime, "") is not ("" or "void" or "none")
         && CdiSpecs.NamesIn(assignment.Grant).Count == 0;
 
     // A manifest can provide the device nodes and the libraries itself.

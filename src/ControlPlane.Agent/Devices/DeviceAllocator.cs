@@ -23,7 +23,10 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
 
     public bool AssignsGpus => inventory.Manages(NodeTable.GpuName);
 
-    /// <summary>Returns the IDs of the GPUs that a plug-in has given a pod, with commas, or null.</summary>
+    /// <summary>The monitor of the GPUs that the agent assigns itself, or null if it does not.</summary>
+    public GpuMonitor? BuiltInGpus => inventory.BuiltInGpus;
+
+    /// <summary>Returns the IDs of the GPUs that the node has given a pod, with commas, or null.</summary>
     public static string? GpusOf(string data, string uid)
     {
         var ids = Load(data, uid).Where(one => one.Resource == NodeTable.GpuName).SelectMany(one => one.Ids).ToList();
@@ -35,30 +38,39 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
     public async Task<List<DeviceAssignment>> PrepareAsync(Pod pod, string container, CancellationToken stopping)
     {
         var requests = DeviceRequest.Of(pod).Where(request => inventory.Manages(request.Resource)).ToList();
+
+        // A sidecar without GPUs must not wait for the driver.
+        var needsGpus = requests.Exists(request => request.Container == container && IsGpu(request));
+        if (BuiltInGpus is not null && !needsGpus) requests.RemoveAll(IsGpu);
         if (requests.Count == 0) return [];
         var key = (pod.Metadata.Uid, container);
         if (!_starts.TryGetValue(key, out var start))
         {
             foreach (var old in _starts.Keys.Where(old => !IsLive(old.Uid))) _starts.TryRemove(old, out _);
-            start = _starts[key] = AssignAsync(key.Uid, container, requests, stopping);
+            start = _starts[key] = AssignAsync(pod, container, requests, stopping);
             await Task.WhenAny(start, Task.Delay(BlockingMax, time, stopping));
         }
 
-        if (!start.IsCompleted) throw new DevicePendingException("waiting for a device plug-in", isFailure: false);
+        if (!start.IsCompleted) throw new DevicePendingException("waiting for its devices", isFailure: false);
         _starts.TryRemove(key, out _);
         return await start;
     }
 
     private async Task<List<DeviceAssignment>> AssignAsync(
-        string uid, string container, List<DeviceRequest> requests, CancellationToken stopping)
+        Pod pod, string container, List<DeviceRequest> requests, CancellationToken stopping)
     {
+        var uid = pod.Metadata.Uid;
+        var monitor = requests.Exists(IsGpu) ? BuiltInGpus : null;
+        var reading = monitor is null ? null : await monitor.RefreshAsync(stopping);
+        reading?.RequireDriver();
         foreach (var request in requests)
         {
             var exclusive = _resourceLocks.GetOrAdd(request.Resource, _ => new(1, 1));
             await exclusive.WaitAsync(stopping);
             try
             {
-                await CallAsync(request.Resource, (plugin, call) => AllocateAsync(uid, request, plugin, call));
+                if (IsGpu(request) && reading is not null) AllocateBuiltIn(pod, request, reading);
+                else await CallAsync(request.Resource, (plugin, call) => AllocateAsync(uid, request, plugin, call));
             }
             finally
             {
@@ -67,7 +79,7 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
         }
 
         var own = Load(uid).Where(assignment => assignment.Container == container).ToList();
-        foreach (var assignment in own)
+        foreach (var assignment in own.Where(one => !one.IsBuiltIn))
         {
             await CallAsync(assignment.Resource, (plugin, call) => !plugin.Options.NeedsPreStart ? Task.CompletedTask
                 : plugin.Client.PreStartContainerAsync(new() { Ids = { assignment.Ids } }, call).ResponseAsync);
@@ -95,7 +107,8 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
     // A pod's requests are allocated in order, so no two calls write its file at once.
     private async Task AllocateAsync(string uid, DeviceRequest request, DeviceEndpoint plugin, CallOptions call)
     {
-        var own = Load(uid);
+        // A plug-in may have taken the GPUs over since the container's last start.
+        var own = Load(uid).FindAll(one => !one.IsBuiltIn);
         if (own.Exists(one => one.Container == request.Container && one.Resource == request.Resource)) return;
         if (request.Resource == NodeTable.GpuName) RequireKnownGpuUsers();
         var ids = await ChooseAsync(request, own.FindAll(one => one.Resource == request.Resource), plugin, call);
@@ -111,6 +124,60 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
             Share = request.Share,
             IsReusable = request.IsReusable,
         });
+        Save(uid, own);
+    }
+
+    private void AllocateBuiltIn(Pod pod, DeviceRequest request, GpuReading reading)
+    {
+        var own = Load(pod.Metadata.Uid).FindAll(one => one.IsBuiltIn || one.Resource != request.Resource);
+        if (own.Exists(one => one.Container == request.Container && one.IsBuiltIn)) return;
+        var healthy = inventory.AvailableIn(reading);
+        var occupied = healthy.Where(gpu => gpu.Processes.Any(IsOfAnotherPod)).Select(gpu => gpu.Uuid).ToList();
+        List<DeviceAssignment> held = [.. HeldOf(request.Resource), .. HeldByIndex(reading)];
+        var (chosen, available) = FindCandidates(
+            request, own.FindAll(one => one.IsBuiltIn), held, healthy.ConvertAll(gpu => gpu.Uuid));
+        var free = available.Except(chosen).Except(occupied).ToList();
+        if (chosen.Count + free.Count < request.Count)
+        {
+            throw new DevicePendingException("the processes of an earlier pod have not left its GPU yet; "
+                + "`nvidia-smi` on the node lists them");
+        }
+
+        // A process of the host only makes a GPU the last choice, since a desktop never leaves its own.
+        var bound = IndexesOf(pod);
+        var preferred = healthy.Where(gpu => free.Contains(gpu.Uuid))
+            .OrderBy(gpu => gpu.Processes.Count > 0).ThenByDescending(gpu => bound.Contains($"{gpu.Index}"));
+        own.Add(new()
+        {
+            Container = request.Container,
+            Resource = request.Resource,
+            Ids = { chosen.Concat(preferred.Select(gpu => gpu.Uuid)).Take(request.Count) },
+            Share = request.Share,
+            IsReusable = request.IsReusable,
+            IsBuiltIn = true,
+        });
+        Save(pod.Metadata.Uid, own);
+
+        bool IsOfAnotherPod(GpuProcess process) =>
+            process.IsGone || (process.PodUid ?? pod.Metadata.Uid) != pod.Metadata.Uid;
+    }
+
+    // An earlier release gave a pod the GPUs at the scheduler's indexes, and saved nothing.
+    private IEnumerable<DeviceAssignment> HeldByIndex(GpuReading reading) =>
+        from pod in PodDirectory.PodsIn(data)
+        let indexes = IndexesOf(pod)
+        where indexes.Length > 0 && ContainersWithoutGpus(pod, one => one.IsBuiltIn).Any()
+        select new DeviceAssignment
+        {
+            Ids = { reading.Gpus.Where(gpu => indexes.Contains($"{gpu.Index}")).Select(gpu => gpu.Uuid) },
+            Share = DeviceRequest.Of(pod).First(IsGpu).Share,
+        };
+
+    private static string[] IndexesOf(Pod pod) =>
+        pod.Metadata.Annotations?.GetValueOrDefault(Pod.GpusAnnotation)?.Split(',') ?? [];
+
+    private void Save(string uid, List<DeviceAssignment> own)
+    {
         var bytes = new PodDevices { Assignments = { own } }.ToByteArray();
         AtomicFile.Write(new PodDirectory(data, uid).DevicesFile, bytes, AtomicFile.OwnerOnly, Durability.PowerLoss);
     }
@@ -118,21 +185,8 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
     private async Task<List<string>> ChooseAsync(
         DeviceRequest request, List<DeviceAssignment> own, DeviceEndpoint plugin, CallOptions call)
     {
-        var held = PodDirectory.UidsIn(data).SelectMany(uid => Load(uid) is [_, ..] all && IsLive(uid) ? all : [])
-            .Where(one => one.Resource == request.Resource).ToList();
-        var shared = held.Find(one => one.Share.Length > 0 && one.Share == request.Share
-            && (own.Contains(one) || !one.Ids.Except(plugin.Healthy).Any()));
-        if (shared is not null) return [.. shared.Ids];
-        var reused = own.SelectMany(one => one.Ids).Except(own.Where(one => !one.IsReusable).SelectMany(one => one.Ids))
-            .Take(request.Count).ToList();
-        if (reused.Count == request.Count) return reused;
-        var available = reused.Concat(plugin.Healthy.Except(held.SelectMany(one => one.Ids))).ToList();
-        if (available.Count < request.Count)
-        {
-            throw new DevicePendingException($"container {request.Container} needs {request.Count} of "
-                + $"{request.Resource}, and {available.Count} are healthy and free; wait, or delete the pod");
-        }
-
+        var (reused, available) = FindCandidates(request, own, HeldOf(request.Resource), [.. plugin.Healthy]);
+        if (reused.Count >= request.Count) return reused;
         var choice = new DeviceChoice { Available = { available }, Included = { reused }, Count = request.Count };
         var preferred = !plugin.Options.HasPreferences ? []
             : (await plugin.Client.GetPreferredAllocationAsync(new() { Containers = { choice } }, call))
@@ -140,28 +194,59 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
         return [.. reused.Union(preferred).Union(available).Take(request.Count)];
     }
 
-    // The agent cannot translate the indexes that it assigned itself into a plug-in's IDs, so any GPU may be busy.
+    private List<DeviceAssignment> HeldOf(string resource) =>
+    [
+        .. PodDirectory.UidsIn(data).SelectMany(uid => Load(uid) is [_, ..] all && IsLive(uid) ? all : [])
+            .Where(one => one.Resource == resource),
+    ];
+
+    /// <returns>The devices that the container must get, and all that it may get, including those.</returns>
+    /// <exception cref="DevicePendingException">There are too few.</exception>
+    private static (List<string> Chosen, List<string> Available) FindCandidates(
+        DeviceRequest request, List<DeviceAssignment> own, List<DeviceAssignment> held, List<string> healthy)
+    {
+        var shared = held.Find(one => one.Share.Length > 0 && one.Share == request.Share
+            && (own.Contains(one) || !one.Ids.Except(healthy).Any()));
+        if (shared is not null) return ([.. shared.Ids], []);
+        var reused = own.SelectMany(one => one.Ids).Except(own.Where(one => !one.IsReusable).SelectMany(one => one.Ids))
+            .Take(request.Count).ToList();
+        if (reused.Count == request.Count) return (reused, []);
+        var available = reused.Concat(healthy.Except(held.SelectMany(one => one.Ids))).ToList();
+        if (available.Count < request.Count)
+        {
+            throw new DevicePendingException($"container {request.Container} needs {request.Count} of "
+                + $"{request.Resource}, and {available.Count} are healthy and free; wait, or delete the pod");
+        }
+
+        return (reused, available);
+    }
+
+    // The agent cannot translate what it assigned itself into a plug-in's IDs, so any GPU may be busy.
     private void RequireKnownGpuUsers()
     {
-        foreach (var pod in PodDirectory.PodsIn(data))
-        {
-            var unknown = DeviceRequest.Of(pod).Where(request => request.Resource == NodeTable.GpuName)
-                .Select(request => request.Container).ToList();
-            if (unknown.Count == 0 || new PodDirectory(data, pod.Metadata.Uid).LoadState() is not { } state) continue;
-            var assigned = Load(pod.Metadata.Uid).Where(one => one.Resource == NodeTable.GpuName);
-            var runs = unknown.Except(assigned.Select(one => one.Container))
-                .Any(name => state.Containers[pod.Spec.IndexOf(name)].Phase == ContainerPhase.Running);
-            if (!runs) continue;
-            throw new DevicePendingException("a pod that started before the device plug-in still uses GPUs of this "
-                + "node, and the plug-in could assign the same ones; wait until it exits, or drain the node");
-        }
+        if (!PodDirectory.PodsIn(data).Any(pod => ContainersWithoutGpus(pod, one => !one.IsBuiltIn).Any())) return;
+        throw new DevicePendingException("a pod that started before the device plug-in still uses GPUs of this "
+            + "node, and the plug-in could assign the same ones; wait until it exits, or drain the node");
     }
+
+    /// <summary>Returns the running containers that request GPUs, but have no assignment that counts.</summary>
+    private IEnumerable<string> ContainersWithoutGpus(Pod pod, Func<DeviceAssignment, bool> counts)
+    {
+        var names = DeviceRequest.Of(pod).Where(IsGpu).Select(request => request.Container).ToList();
+        if (names.Count == 0 || new PodDirectory(data, pod.Metadata.Uid).LoadState() is not { } state) return [];
+        var assigned = Load(pod.Metadata.Uid).Where(one => one.Resource == NodeTable.GpuName && counts(one));
+        return names.Except(assigned.Select(one => one.Container))
+            .Where(name => state.Containers[pod.Spec.IndexOf(name)].Phase == ContainerPhase.Running);
+    }
+
+    private static bool IsGpu(DeviceRequest request) => request.Resource == NodeTable.GpuName;
 
     private bool IsLive(string uid) => new PodDirectory(data, uid).LoadState() is { IsOver: false };
 
     private List<DeviceAssignment> Load(string uid) => Load(data, uid);
 
-    private static List<DeviceAssignment> Load(string data, string uid) =>
+    /// <summary>Returns the assignments in a pod's directory.</summary>
+    public static List<DeviceAssignment> Load(string data, string uid) =>
         new PodDirectory(data, uid).DevicesFile is var file && File.Exists(file)
             ? [.. PodDevices.Parser.ParseFrom(File.ReadAllBytes(file)).Assignments] : [];
 }

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
+using ControlPlane.Placement.Columns;
 using Grpc.Core;
 
 namespace ControlPlane.Agent.Devices;
@@ -57,7 +58,18 @@ internal sealed partial class DeviceInventory : IPluginHandler
     /// <summary>The IDs of the devices that count as unhealthy, whatever their plug-in reports.</summary>
     public IReadOnlyList<string> Withdrawn { get; set; } = [];
 
-    public bool Manages(string resource) => _endpoints.ContainsKey(resource);
+    /// <summary>Null on a host without NVIDIA GPUs, and under containerd.</summary>
+    public GpuMonitor? GpuMonitor { private get; init; }
+
+    /// <summary>The monitor of the GPUs that the agent assigns itself. Null once a plug-in offers them.</summary>
+    public GpuMonitor? BuiltInGpus => _endpoints.ContainsKey(NodeTable.GpuName) ? null : GpuMonitor;
+
+    public bool Manages(string resource) =>
+        _endpoints.ContainsKey(resource) || (resource == NodeTable.GpuName && GpuMonitor is not null);
+
+    /// <summary>Returns the GPUs of a reading that are neither faulty nor withdrawn by an administrator.</summary>
+    public List<Gpu> AvailableIn(GpuReading reading) =>
+        [.. reading.Available.Where(gpu => !Withdrawn.Contains(gpu.Uuid))];
 
     /// <returns>Null unless the plug-in is connected and has listed its devices.</returns>
     public DeviceEndpoint? Find(string resource) =>
@@ -105,6 +117,13 @@ internal sealed partial class DeviceInventory : IPluginHandler
     /// <summary>Sets the resources in a Node's status, or in a patch for it.</summary>
     public void AddTo(JsonObject status)
     {
+        if (BuiltInGpus?.Latest is { } reading)
+        {
+            // Until the driver has listed them, the capacity is the count that the agent found at its start.
+            if (reading.Gpus.Count > 0) status.ObjectOrNew("capacity")[NodeTable.GpuName] = $"{reading.Gpus.Count}";
+            status.ObjectOrNew("allocatable")[NodeTable.GpuName] = $"{AvailableIn(reading).Count}";
+        }
+
         var now = _time.GetUptime();
         foreach (var (name, endpoint) in _endpoints.ToArray().OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {

@@ -15,7 +15,7 @@ internal static class GpuVariables
     /// <summary>The value of <see cref="Runtime"/> that adds no GPU.</summary>
     public const string NoDevices = "void";
 
-    /// <summary>Returns the variables for the GPUs of a pod's binding, on a node without a device plug-in.</summary>
+    /// <summary>Returns the variables for the GPUs of a pod's binding, on a node that assigns no GPUs itself.</summary>
     /// <param name="hasHostDevices">Whether the container can open all of the host's GPUs.</param>
     public static Dictionary<string, string> OfBinding(Pod pod, Container container, bool hasHostDevices)
     {

@@ -73,6 +73,7 @@ internal sealed partial record PodRun(PodDirectory Directory, Pod Pod, PodState 
         if (State.Stop is not { } stop || end.FinishedAt + ExitTimeError < stop.OrderedAt) return $"{name} {exited}";
         return stop.Cause switch
         {
+            _ when State.HasFailedGpu => $"{name} was evicted because its GPU failed, and {exited}",
             StopCause.MemoryShort => $"{name} was evicted to free memory and {exited}",
             StopCause.DiskShort => $"{name} was evicted to free disk space and {exited}",
             StopCause.DeadlineExceeded => $"{name} exceeded its deadline and {exited}",

@@ -12,6 +12,9 @@ internal sealed record BindMount(string Source, string Target, bool IsReadOnly, 
 
     /// <summary>For a device node, the access that containerd must allow, such as <c>rw</c>. Otherwise null.</summary>
     public string? DevicePermissions { get; init; }
+
+    /// <summary>Whether to omit it unless the image has its directory, and no symlink or mount is in the way.</summary>
+    public bool IsOptional { get; init; }
 }
 
 /// <summary>The mount propagation mode of a volume. The values match CRI's.</summary>

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Nodes;
 
@@ -131,6 +132,15 @@ internal static class NodeDocument
         }
 
         node.AddDevices?.Invoke(status);
+        if (pressure.GpuFaults is { } faults)
+        {
+            var gpus = Condition(GpuUse.NodeCondition, faults.Length > 0,
+                pressure.LacksGpuDriver ? GpuUse.NoDriverReason : "GpuFault", "NoGpuFault", "", now,
+                faults == before.GpuFaults ? since : now);
+            gpus["message"] = faults.Length > 0 ? faults : "the agent has withdrawn no GPU";
+            status["conditions"]!.AsArray().Insert(0, gpus);
+        }
+
         if (pressure.Limitations is not { } limits) return status;
         var limited = Condition(
             "ContainersLimited", limits.Length > 0, "MachineLacksFeature", "NothingMissing", "", now, since);
@@ -214,6 +224,11 @@ internal readonly record struct NodePressure(bool Memory, bool Disk, string? Lim
 
     /// <summary>The host's present address if it has lost the node's, which makes the node not ready.</summary>
     public string? MovedTo { get; init; }
+
+    /// <summary>What keeps pods from GPUs, or an empty string. Null on a host without GPUs.</summary>
+    public string? GpuFaults { get; init; }
+
+    public bool LacksGpuDriver { get; init; }
 
     public bool IsReady => !IsShuttingDown && MovedTo is null;
 

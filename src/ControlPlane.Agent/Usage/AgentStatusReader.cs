@@ -10,6 +10,8 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
 {
     public Func<IReadOnlyList<VolumeUsage>?>? Volumes { get; init; }
 
+    public Func<IReadOnlyList<GpuStatus>?>? Gpus { get; init; }
+
     /// <summary>Null for simulated nodes.</summary>
     public HostNetworking? Network { get; init; }
 
@@ -41,6 +43,7 @@ internal sealed class AgentStatusReader(string dataDirectory, IResourceClient cl
             FragmentingPeers = tunnel?.FragmentingPeers,
             DroppedSenders = tunnel?.DroppedSenders,
             Volumes = Volumes?.Invoke(),
+            Gpus = Gpus?.Invoke(),
             TaskFailures = TaskSupervisor.FailureCounts,
         };
     }

@@ -51,7 +51,20 @@ public sealed record AgentStatus
 
     /// <summary>The last measurements of the pods' CSI and NFS volumes. Null from older agents.</summary>
     public IReadOnlyList<VolumeUsage>? Volumes { get; init; }
+
+    /// <summary>The last measurements of the GPUs. Null unless the agent manages some itself.</summary>
+    public IReadOnlyList<GpuStatus>? Gpus { get; init; }
 }
+
+/// <param name="Utilization">From 0 to 1.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed record GpuStatus(
+    string Uuid = "", string Model = "", bool IsAvailable = false, double Utilization = 0, long UsedBytes = 0,
+    long TotalBytes = 0, IReadOnlyList<GpuHolder>? Holders = null);
+
+/// <summary>What one pod holds and uses of one GPU. The ratios are of the whole GPU, from 0 to 1.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed record GpuHolder(string PodUid = "", double Held = 0, double Utilization = 0, long UsedBytes = 0);
 
 /// <summary>The usage of one volume of a pod.</summary>
 /// <param name="Name">The name in the pod's spec.</param>

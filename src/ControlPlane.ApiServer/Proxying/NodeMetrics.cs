@@ -25,6 +25,7 @@ internal static class NodeMetrics
                     () => [("running", pods.Sum(pod => pod.Containers.Count))]);
                 if (agent is not null) AddAgent(page, agent);
                 VolumeStatistics.AddTo(page, agent, pods);
+                if (agent?.Gpus is { } gpus) GpuMetrics.AddTo(page, gpus, pods);
                 break;
             case NetworkPath:
                 page.Add("controlplane_peer_reachable", "1 if another node responds through the tunnel.", "address",

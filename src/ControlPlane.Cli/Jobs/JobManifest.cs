@@ -170,6 +170,11 @@ internal static class JobManifest
             ["containers"] = new JsonArray(container),
         };
 
+        if (request.GpuModel is { } model)
+        {
+            pod["nodeSelector"] = new JsonObject { [GpuUse.ProductLabel] = GpuUse.ProductOf(model) };
+        }
+
         // The Job's own deadline would also count the wait.
         if (request.Time is { } time) pod["activeDeadlineSeconds"] = (long)time.TotalSeconds;
         if (request.Grace is { } grace) pod["terminationGracePeriodSeconds"] = (long)grace.TotalSeconds;

@@ -1,5 +1,7 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Quantities;
 
@@ -12,6 +14,7 @@ internal static class JobPreflight
         JobRequest request, JobStore store, TerminalWriter warnings, CancellationToken stop)
     {
         if (await store.FindPoolAsync(stop) is { } pool) RequireFit(request, pool);
+        if (request.GpuModel is { } model) await RequireModelAsync(model, store.Client, stop);
         foreach (var input in request.Inputs)
         {
             var source = await store.GetAsync(input.Job, stop);
@@ -62,5 +65,25 @@ internal static class JobPreflight
             throw new UserException(
                 $"--nodes {request.Nodes} with {flag} {amount} exceeds the cluster's {total}; request less");
         }
+    }
+
+    private static async Task RequireModelAsync(string model, IResourceClient client, CancellationToken stop)
+    {
+        List<Node> nodes;
+        try
+        {
+            nodes = await client.ListAsync<Node>(new ListQuery(LabelSelector: GpuUse.ProductLabel), stop);
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            // The scheduler then reports that no node matches.
+            return;
+        }
+
+        var known = nodes.Select(node => node.Metadata.Labels![GpuUse.ProductLabel]).Distinct().ToList();
+        if (known.Contains(GpuUse.ProductOf(model))) return;
+        var remedy = known.Count == 0 ? "no node names its model, so remove the flag"
+            : $"use one of: {string.Join(", ", known.Order(StringComparer.Ordinal))}";
+        throw new UserException($"--gpu-model: no node has \"{model}\"; {remedy}");
     }
 }

@@ -1,4 +1,5 @@
 using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Apps.Settings;
 
@@ -24,6 +25,9 @@ internal sealed record JobRequest(string Directory, IReadOnlyList<string> Comman
     public TimeSpan BuildTimeout { get; init; } = TimeSpan.FromMinutes(30);
 
     public int Gpus { get; init; }
+
+    /// <summary>The name of a model, as <c>nvidia-smi</c> or the node's label has it. Null for any.</summary>
+    public string? GpuModel { get; init; }
 
     public string Cpus { get; init; } = "1";
 
@@ -101,6 +105,9 @@ internal sealed record JobRequest(string Directory, IReadOnlyList<string> Comman
         Require(hasCommand, "the command is missing; write it after --, such as -- python train.py");
         Require(Image is null || (From is null && !Rebuilds), "--image builds nothing; remove --from and --rebuild");
         Require(Gpus >= 0, $"--gpus: {Gpus} is invalid; must be 0 or more");
+        Require(GpuModel is null || Gpus > 0, "--gpu-model requires --gpus");
+        Require(GpuModel is null || GpuUse.ProductOf(GpuModel).Length > 0,
+            $"--gpu-model: \"{GpuModel}\" is invalid; write a name such as NVIDIA-H200");
         Require(Nodes is >= 1 and <= TasksMax, $"--nodes: {Nodes} is invalid; must be from 1 to {TasksMax}");
         Require(Parallel is null or > 0, $"--parallel: {Parallel} is invalid; must be 1 or more");
         Require(Parallel is null || Array is not null, "--parallel requires --array");

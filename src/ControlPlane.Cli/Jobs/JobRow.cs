@@ -31,6 +31,9 @@ internal sealed record JobRow(SubmittedJob Job, JobState State)
     /// <summary>What its tasks hold now.</summary>
     public long Gpus { get; private init; }
 
+    /// <summary>What they use of that, or null if their nodes do not measure it.</summary>
+    public GpuUse? UsedGpus => GpuUse.Of(Job.Pods);
+
     /// <summary>Why it waits or has failed, or null.</summary>
     public string? Message { get; private init; }
 
@@ -56,7 +59,8 @@ internal sealed record JobRow(SubmittedJob Job, JobState State)
                 {
                     JobState.Failed => job.FirstFailure?.Message,
                     JobState.Waiting or JobState.Running =>
-                        TaskMessages.RestartOf(job, now) ?? TaskMessages.WaitOf(job, events, now),
+                        TaskMessages.RestartOf(job, now) ?? TaskMessages.WaitOf(job, events, now)
+                            ?? placed.Select(GpuWarningOf).FirstOrDefault(warning => warning is not null),
                     _ => null,
                 },
             };
@@ -94,6 +98,13 @@ internal sealed record JobRow(SubmittedJob Job, JobState State)
         DateTimeOffset? LastStartOf(string user) =>
             byUser[user].SelectMany(job => job.Pods).Max(pod => pod.Status.StartTime);
     }
+
+    private static string? GpuWarningOf(Pod pod) => GpuUse.ReasonOf(pod) switch
+    {
+        GpuUse.Idle => "a GPU has been idle for over 30m",
+        GpuUse.OverFraction => "a task uses more than its fraction of a GPU's memory",
+        _ => null,
+    };
 
     private static bool IsQueued(Pod pod) => pod.IsAlive && !pod.IsBound;
 

@@ -19,6 +19,9 @@ internal sealed class JobRunCommand
     private readonly Option<int?> _gpus = Flag<int?>("--gpus", "N",
         "GPUs for each task");
 
+    private readonly Option<string?> _gpuModel = Flag<string?>("--gpu-model", "MODEL",
+        "Use only such GPUs, such as NVIDIA-H200");
+
     private readonly Option<string?> _cpus = Flag<string?>("--cpus", "AMOUNT",
         "CPUs for each task (default: 1)");
 
@@ -100,8 +103,8 @@ internal sealed class JobRunCommand
             controlplane job run --gpus 1 --time 2h --port 8888 -it -- bash
             """)
         {
-            _words, _name, _gpus, _cpus, _memory, _time, _array, _parallel, _nodes, _env, _secret, _volume, _port,
-            _input, _resume, _grace, _lostAfter, _endWithRankZero,
+            _words, _name, _gpus, _gpuModel, _cpus, _memory, _time, _array, _parallel, _nodes, _env, _secret, _volume,
+            _port, _input, _resume, _grace, _lostAfter, _endWithRankZero,
             _interactive, _tty, _detach, _keep, _image, _from, _rebuild, _registries, _timeout, _output,
         };
         var options = ClusterOptions.AddTo(command);
@@ -125,6 +128,7 @@ internal sealed class JobRunCommand
     {
         Name = parsed.GetValue(_name),
         Gpus = parsed.GetValue(_gpus) ?? 0,
+        GpuModel = parsed.GetValue(_gpuModel),
         Cpus = parsed.GetValue(_cpus) ?? "1",
         Memory = parsed.GetValue(_memory),
         Time = _time.Find(parsed),

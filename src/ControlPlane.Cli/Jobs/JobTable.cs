@@ -37,6 +37,12 @@ internal static class JobTable
 
         string[] headings = ["NAME", "USER", "STATE", "DONE", "FAILED", "PLACE", "LEFT", "GPUS", "AGE", "MESSAGE"];
         List<string[]> lines = [headings, .. rows.Select(row => CellsOf(row, now))];
+        if (rows.Exists(row => row.UsedGpus is not null))
+        {
+            List<string[]> more = [["GPU-BUSY", "GPU-MEMORY"], .. rows.Select(UseOf)];
+            lines = [.. lines.Zip(more, (cells, use) => (string[])[.. cells[..^1], .. use, cells[^1]])];
+        }
+
         if (listing.IsWide)
         {
             List<string[]> more = [["DURATION", "NODES", "COMMAND"], .. rows.Select(row => DetailsOf(row.Job, now))];
@@ -74,6 +80,9 @@ internal static class JobTable
         MessageOf(row) ?? "",
     ];
 
+    private static string[] UseOf(JobRow row) =>
+        row.UsedGpus is { } use ? [$"{use.BusyPercent:0}%", $"{use.MemoryPercent:0}%"] : ["-", "-"];
+
     private static string[] DetailsOf(SubmittedJob job, DateTimeOffset now)
     {
         var start = job.Pods.Min(pod => pod.Status.StartTime);
@@ -107,6 +116,8 @@ internal static class JobTable
         ["place"] = row.Place,
         ["secondsLeft"] = (long?)row.TimeLeft?.TotalSeconds,
         ["gpus"] = row.Gpus,
+        ["gpuBusyPercent"] = row.UsedGpus?.BusyPercent,
+        ["gpuMemoryMiB"] = row.UsedGpus?.UsedMiB,
         ["created"] = Timestamps.Format(row.Job.Attempts[0].Metadata.CreationTimestamp),
         ["message"] = MessageOf(row),
     };

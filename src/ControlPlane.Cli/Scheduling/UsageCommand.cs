@@ -111,14 +111,20 @@ internal static class UsageCommand
     private static void Print(Terminal terminal, UsagePeriod period, List<Row> usages)
     {
         string[] keys = usages[0].User is null ? ["QUEUE"] : ["QUEUE", "USER"];
-        List<string[]> rows = [[.. keys, "PERIOD", "CPU-HOURS", "GIB-HOURS", "GPU-HOURS"]];
+        var isMeasured = usages.Exists(row => row.Hours.GpuBusyPercent is not null);
+        string[] measured = isMeasured ? ["GPU-BUSY", "GPU-MEMORY"] : [];
+        List<string[]> rows = [[.. keys, "PERIOD", "CPU-HOURS", "GIB-HOURS", "GPU-HOURS", .. measured]];
         foreach (var (hours, user) in usages)
         {
             string[] names = user is null ? [hours.Queue] : [hours.Queue, user];
-            rows.Add([.. names, $"{period}", $"{hours.Cpu:0.00}", $"{hours.MemoryGiB:0.00}", $"{hours.Gpu:0.00}"]);
+            string[] held = [$"{hours.Cpu:0.00}", $"{hours.MemoryGiB:0.00}", $"{hours.Gpu:0.00}"];
+            string[] used = isMeasured ? [Percent(hours.GpuBusyPercent), Percent(hours.GpuMemoryPercent)] : [];
+            rows.Add([.. names, $"{period}", .. held, .. used]);
         }
 
         new TablePrinter(terminal.Out).Print(rows);
+
+        static string Percent(double? value) => value is null ? "-" : $"{value:0}%";
     }
 
     private static JsonObject JsonOf(UsagePeriod period, List<Row> usages) =>
@@ -135,6 +141,8 @@ internal static class UsageCommand
             ["memoryGiBHours"] = Math.Round(hours.MemoryGiB, 6),
             ["gpuHours"] = Math.Round(hours.Gpu, 6),
         };
+        if (hours.GpuBusyPercent is { } busy) item["gpuBusyPercent"] = Math.Round(busy, 1);
+        if (hours.GpuMemoryPercent is { } memory) item["gpuMemoryPercent"] = Math.Round(memory, 1);
         if (user is not null) item["user"] = user;
         return item;
     }

@@ -23,12 +23,14 @@ internal static class JobPods
     public static bool IsTracked(Pod pod) => pod.Metadata.Finalizers?.Contains(TrackingFinalizer) == true;
 
     /// <summary>
-    /// Returns whether the pod lost its revocable capacity, was reclaimed or drained, or its gang stopped.
+    /// Returns whether the pod lost its revocable capacity, was reclaimed or drained, or its gang stopped,
+    /// or its GPU failed.
     /// That causes no backoff, because it hits many pods at once, which would pause the whole Job for minutes.
     /// </summary>
     public static bool WasRevoked(Pod pod) =>
         Reclaiming.WasReclaimed(pod) || GangStop.IsCompanion(pod) || TaskDisruptions.HasLostPeer(pod)
         || PodEviction.WasEvicted(pod) || pod.Status.Reason is JobMarkers.NoSpaceReason or JobMarkers.RedirectedReason
+        || pod.Status.Conditions.Find("DisruptionTarget")?.Reason == GpuUse.FailedReason
         || (pod.Status.Reason == "Evicted" && IsDisruptedBorrower(pod));
 
     /// <summary>Returns a pod as failed if it exited with 0 when its gang was stopped, so that it runs again.</summary>

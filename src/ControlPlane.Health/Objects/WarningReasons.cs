@@ -58,6 +58,8 @@ internal static class WarningReasons
         ["FailedVolumeUpdate"] = Unresolved("has a volume that is not updated", RetryAgeMax),
         ["FailedToken"] = Unresolved("has a token that is not renewed", RetryAgeMax),
         ["FailedSync"] = Unresolved("has a pod that its agent fails on", RetryAgeMax),
+        ["GpuIdle"] = new("holds a GPU that is idle", ProblemRank.Warning, RetryAgeMax),
+        ["GpuMemoryExceeded"] = Unresolved("uses more than its fraction of a GPU's memory", RetryAgeMax),
         ["ResizeError"] = Unresolved("cannot be resized", RetryAgeMax),
         ["CIDRNotAvailable"] = Unresolved("has no addresses for pods", EventLifetime),
         ["PluginNotRegistered"] = Unresolved("has rejected a device or volume plug-in", EventLifetime),
@@ -94,6 +96,7 @@ internal static class WarningReasons
             "FailedComputeMetricsReplicas", "FailedGetContainerResourceMetric", "FailedGetResourceMetric",
             "FailedGetScale", "FailedRescale", "SelectorRequired",
         ],
+        ["gpu"] = ["GpuWithdrawn"],
         ["wal-archive"] = ["WalArchiveProblem"],
         ["kernel"] = ["LimitsNotEnforced", "NetworkMissing"],
     };
@@ -119,6 +122,7 @@ internal static class WarningReasons
             ["FilesUnavailable", "OutOfResultSpace"],
         ["a failed change or repair is a problem of the DatabaseServer, and a failed request has its condition"] =
             ["OperationFailed"],
+        ["it explains the failure of a container, which is reported itself"] = ["GpuMemoryTaken"],
         ["the framework still gets regular offers"] = ["NoRevocableOffers"],
         ["the restore or move has it in its status, which its command and apply --wait report"] =
             ["VolumeMoveIncomplete", "VolumeMoveProblem", "VolumeRestoreIncomplete", "VolumeRestoreProblem"],

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Health.Objects;
 using ControlPlane.Health.Problems;
 
@@ -19,6 +20,7 @@ internal static class AgentRules
             because: "ProblemDetector reports it without waiting for a survey"),
         SurveyRule.OfNodes("agent", DoctorCheck.Nodes, NotChecked, (node, _) => node.Agent is not null),
         SurveyRule.OfNodes("kernel", DoctorCheck.Kernel, ContainersLimited),
+        SurveyRule.OfNodes("gpu", DoctorCheck.Nodes, GpuUnavailable),
         SurveyRule.OfNodes("disk-pressure", DoctorCheck.Disks, DiskPressure),
         SurveyRule.OfNodes("pod-network", DoctorCheck.Network, SilentPeers, HasReachedAll),
         SurveyRule.OfNodes("floating-address", DoctorCheck.Network, FloatingAddressRules.Of,
@@ -82,6 +84,18 @@ internal static class AgentRules
             "run on that node: sudo controlplane doctor --host")
         {
             Detail = $"node {node.Name}: {limited.Text("message")}",
+        };
+    }
+
+    // A host can have a GPU that nobody means to use.
+    private static IEnumerable<Symptom> GpuUnavailable(SurveyedNode node, ClusterSurvey survey)
+    {
+        if (node.FindTrueCondition(GpuUse.NodeCondition) is not { } condition) yield break;
+        yield return new($"node {node.Name}", "has GPUs that pods cannot use",
+            "once `nvidia-smi` on that host lists them without an error, they return by themselves")
+        {
+            Detail = $"node {node.Name}: {condition.Text("message")}",
+            IsNotice = condition.Text("reason") == GpuUse.NoDriverReason,
         };
     }
 

@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Ingresses;
 
 namespace ControlPlane.Server.Migrations;
@@ -21,6 +22,9 @@ internal static class ProtectionEffects
         new(_ => true, all => all.FindWorkloads(HasRequirement),
             "a container no longer starts without a protection or an input that it asks for, such as hostUsers: false",
             "remove the fields under \"Requirements\" in docs/reference/fields.md"),
+        new(_ => true, FindGpuNodesBefore,
+            "a host process that requests no GPU sees none from its next start",
+            "request GPUs, or set NVIDIA_VISIBLE_DEVICES=all in its manifest"),
         new(_ => true, FindUnenforcedPods,
             "a pod that a NetworkPolicy selects no longer starts on a node that cannot enforce it",
             "check that its node has nf_tables and network namespaces, or delete the policy"),
@@ -69,6 +73,12 @@ internal static class ProtectionEffects
     private static bool AsksForPasswordOverHttp(IngressView ingress) =>
         ingress.Spec.Tls is [_, ..] && IngressPolicy.Of(ingress).BasicAuth is not null
         && ingress.Metadata.Annotations?.ContainsKey($"{IngressPolicy.Nginx}ssl-redirect") != true;
+
+    // Only this release's agents report the condition.
+    private static IEnumerable<string> FindGpuNodesBefore(CheckedObjects all) => all.Find<Node>(node =>
+        node.Status.Capacity?.ContainsKey("nvidia.com/gpu") == true
+        && node.Status.Conditions.Find(GpuUse.NodeCondition) is null
+        && node.Metadata.Labels?.GetValueOrDefault(RuntimeLabels.Runtime) is "process" or "images");
 
     private static bool IsLimited(JsonObject node) => node.Items("status", "conditions")
         .Any(condition => condition.Text("type") == "ContainersLimited" && condition.Text("status") == "True");

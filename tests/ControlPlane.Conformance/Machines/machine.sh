@@ -29,6 +29,16 @@ esac
 case $kind in
 usual) ;;
 small-disk) mount -t tmpfs -o size=1g small "$folder" ;;
+nvidia)
+  # Its own /dev, with the nodes that the driver creates at a boot. MockDriver has built the other files.
+  mkdir -p "$folder.dev"
+  mount -t tmpfs -o mode=755 own "$folder.dev"
+  cp -ax /dev/. "$folder.dev"
+  rm -rf "$folder.dev"/nvidia*
+  for kept in pts shm; do mount --rbind /dev/$kept "$folder.dev/$kept"; done
+  for node in ctl 0 1 2 3; do mknod -m 666 "$folder.dev/nvidia$node" c 1 5; done
+  mount --rbind "$folder.dev" /dev
+  export LD_LIBRARY_PATH=$PWD/driver/installed PATH=$PWD/driver/installed:$PATH ;;
 long-history) set -- "$@" --log-retention-size 8Gi ;;
 standard-paths)
   for own in /run /var/lib /var/log; do mount -t tmpfs own $own; done

@@ -34,13 +34,15 @@ public sealed class DashboardTests
     [Theory]
     [InlineData("2026-03", "1.50")]
     [InlineData("2026-03-15..2026-04", "2.25")]
+    [InlineData("2026-04", "75% busy, 25% memory")]
     [InlineData("May", "is not a period")]
     public async Task The_queues_page_shows_the_hours_of_a_period(string period, string expected)
     {
         await using var dashboard = await TestDashboard.StartAsync();
         dashboard.Api.Create(QueueUsage.Resource,
             Given.Parse("{'metadata':{'name':'a'},'days':[{'date':'2026-03-14','gpuMilliSeconds':5400000},"
-                + "{'date':'2026-04-30','gpuMilliSeconds':8100000}]}"));
+                + "{'date':'2026-04-30','gpuMilliSeconds':8100000,"
+                + "'gpuUse':{'heldMilliSeconds':400,'busyMilliSeconds':300,'memoryMilliSeconds':100}}]}"));
         await dashboard.LogInAsync(dashboard.Login.IssueAdministratorLink());
         using var live = new StreamReader(await dashboard.Browser.GetStreamAsync($"/live?at=/queues?period={period}"));
         using var timeout = TestTimeout.CreateSource();

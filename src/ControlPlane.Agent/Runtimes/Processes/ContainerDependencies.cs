@@ -91,7 +91,8 @@ internal sealed class ContainerDependencies(
         RequireReadOnlyDevices(container, paths, readOnly);
 
         // After the volumes, so that waiting for one does not repeat a plug-in's PreStartContainer.
-        var devices = await PrepareDevicesAsync(pod, container, image, cancellationToken);
+        var assigned = await Devices.PrepareAsync(pod, container.Name, cancellationToken);
+        var devices = ResolveDevices(pod, container, image, assigned);
         var hasGpus = Devices.AssignsGpus || node.Allocatable.ContainsKey(NodeTable.GpuName);
         var isConfined = hasGpus && await reader.EnforcesPodSecurityAsync(pod, cancellationToken);
         var seesAllGpus = devices.HasHostDevices || (!isConfined && GpuVariables.AsksForAll(container));
@@ -106,7 +107,23 @@ internal sealed class ContainerDependencies(
             devices.Grant.Variables, gpus);
         if (isConfined) GpuVariables.Confine(environment, gpus.Concat(devices.Grant.Variables));
         var mounts = volumes.Bind(container, paths, environment, readOnly);
-        return (environment, [.. mounts, .. devices.Mounts], devices);
+        var driver = ApplyBuiltInGpus(container, assigned, devices, environment, isHostProcess: image is null);
+        return (environment, [.. mounts, .. devices.Mounts, .. driver], devices);
+    }
+
+    /// <returns>The mounts for the GPUs that the agent has assigned itself.</returns>
+    private List<BindMount> ApplyBuiltInGpus(Container container, List<DeviceAssignment> assigned,
+        ContainerDevices devices, ContainerVariables environment, bool isHostProcess)
+    {
+        if (Devices.BuiltInGpus is not { } monitor) return [];
+        if (assigned.Find(one => one.IsBuiltIn) is { } gpus)
+        {
+            // The allocator has waited for a reading.
+            return GpuGrant.Of(monitor.Latest!, gpus.Ids).ApplyTo(environment, devices);
+        }
+
+        if (isHostProcess && !GpuVariables.AsksForAll(container)) environment[GpuVariables.Cuda] = "";
+        return [];
     }
 
     private void RequireHost(Pod pod)
@@ -126,10 +143,9 @@ internal sealed class ContainerDependencies(
         }
     }
 
-    private async Task<ContainerDevices> PrepareDevicesAsync(
-        Pod pod, Container container, StoredImage? image, CancellationToken cancellationToken)
+    private ContainerDevices ResolveDevices(
+        Pod pod, Container container, StoredImage? image, List<DeviceAssignment> assigned)
     {
-        var assigned = await Devices.PrepareAsync(pod, container.Name, cancellationToken);
         var devices = ContainerDevices.Of(pod, container, assigned, isHostProcess: image is null);
 
         // A host process has the host's devices and libraries. For an image, the runtime calls RequireUsable.

@@ -233,11 +233,16 @@ internal sealed class NativeContainers(
         var resolved = new List<BindMount>();
         foreach (var mount in mounts)
         {
-            resolved.Add(mount with { Target = root.Resolve(mount.Target, points) });
-            points.Add(resolved[^1].Target);
+            var target = root.Resolve(mount.Target, points);
+            if (mount.IsOptional && (target != mount.Target || !IsInImageDirectory(target))) continue;
+            resolved.Add(mount with { Target = target });
+            points.Add(target);
         }
 
         return (resolved, points);
+
+        bool IsInImageDirectory(string file) => !points.Exists(point => MountTable.Contains(point, file))
+            && root.DirectoriesOf(Path.GetDirectoryName(file)!).Count > 0 && root.DirectoriesOf(file).Count == 0;
     }
 
     /// <exception cref="ConfigurationMissingException">The <c>securityContext</c> is not supported.</exception>

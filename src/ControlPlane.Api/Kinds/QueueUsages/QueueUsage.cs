@@ -78,6 +78,23 @@ internal sealed record QueueUsageDay
 
     /// <summary>The part of the queue itself. Absent for a day that began before it was recorded.</summary>
     public QueueOwnUsage? Own { get; init; }
+
+    /// <summary>What was used of the GPUs. Absent if no agent has measured any.</summary>
+    [Field(Since = 9)]
+    public QueueGpuUsage? GpuUse { get; init; }
+}
+
+/// <summary>The use of the GPUs that agents have measured, in thousandths of a GPU times seconds.</summary>
+internal sealed record QueueGpuUsage
+{
+    /// <summary>What the measured pods held.</summary>
+    public long HeldMilliSeconds { get; init; }
+
+    /// <summary>The part of that in which kernels ran.</summary>
+    public long BusyMilliSeconds { get; init; }
+
+    /// <summary>What they held, times the part of its memory that they used.</summary>
+    public long MemoryMilliSeconds { get; init; }
 }
 
 /// <summary>The part of a day's usage that belongs to no descendant of the queue.</summary>

@@ -26,6 +26,7 @@ internal sealed class QueueUsageRules : KindRules
         {
             day.RequireSyntax("date", text => UsagePeriod.DayOf(text) is null ? "must be like 2026-03-14" : null);
             day.NotNegative("cpuMilliSeconds", "memoryMiBSeconds", "gpuMilliSeconds");
+            day.Child("gpuUse")?.NotNegative("heldMilliSeconds", "busyMilliSeconds", "memoryMilliSeconds");
             day.Child("own")?.NotNegative("cpuMilliSeconds", "memoryMiBSeconds", "gpuMilliSeconds");
             day.AtMost("users", QueueUsage.UsersMax);
             foreach (var user in day.Items("users"))

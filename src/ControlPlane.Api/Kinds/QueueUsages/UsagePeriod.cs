@@ -3,7 +3,14 @@ using System.Globalization;
 namespace ControlPlane.Api.Kinds.QueueUsages;
 
 /// <summary>What a queue and its descendants have requested in a period.</summary>
-internal sealed record UsageHours(string Queue, double Cpu, double MemoryGiB, double Gpu);
+internal sealed record UsageHours(string Queue, double Cpu, double MemoryGiB, double Gpu)
+{
+    /// <summary>The mean utilization of the measured GPUs. Null if there were none.</summary>
+    public double? GpuBusyPercent { get; init; }
+
+    /// <summary>The mean part of their memory that was in use. Null if there were none.</summary>
+    public double? GpuMemoryPercent { get; init; }
+}
 
 /// <summary>Whole days in UTC, including both ends.</summary>
 internal sealed record UsagePeriod(DateOnly First, DateOnly Last)
@@ -33,10 +40,17 @@ internal sealed record UsagePeriod(DateOnly First, DateOnly Last)
     public UsageHours HoursOf(QueueUsage usage)
     {
         var days = usage.Days.Where(Includes).ToList();
+        var measured = days.Sum(day => (double?)day.GpuUse?.HeldMilliSeconds);
+        double? PercentOf(Func<QueueGpuUsage, double> read) =>
+            measured > 0 ? 100 * days.Sum(day => day.GpuUse is { } use ? read(use) : 0) / measured : null;
         return new(usage.Metadata.Name,
             Cpu: days.Sum(day => day.CpuMilliSeconds / 1000.0) / SecondsPerHour,
             MemoryGiB: days.Sum(day => day.MemoryMiBSeconds / 1024.0) / SecondsPerHour,
-            Gpu: days.Sum(day => day.GpuMilliSeconds / 1000.0) / SecondsPerHour);
+            Gpu: days.Sum(day => day.GpuMilliSeconds / 1000.0) / SecondsPerHour)
+        {
+            GpuBusyPercent = PercentOf(use => use.BusyMilliSeconds),
+            GpuMemoryPercent = PercentOf(use => use.MemoryMilliSeconds),
+        };
     }
 
     /// <summary>Returns the hours of each recorded user, by name.</summary>

@@ -15,6 +15,7 @@ internal sealed class DailyUsage
 {
     private readonly Dictionary<DateOnly, Amounts> _days = [];
     private readonly Dictionary<string, DailyUsage> _users = [];
+    private readonly Dictionary<DateOnly, MeasuredGpus> _gpus = [];
     private DailyUsage? _own;
 
     /// <summary>The end of the last period.</summary>
@@ -40,6 +41,16 @@ internal sealed class DailyUsage
         _own.Add(held, from, to);
         Recent.Add(held, from, to);
     }
+
+    /// <summary>Adds what was measured in a short period, which counts for the day of its start.</summary>
+    public void AddGpus(MeasuredGpus measured, DateTimeOffset from, DateTimeOffset to)
+    {
+        var day = DateOnly.FromDateTime(from.UtcDateTime);
+        _gpus[day] = _gpus.GetValueOrDefault(day).Plus(measured, (to - from).TotalSeconds);
+    }
+
+    /// <summary>Drops the measurements, and keeps the hours. They only give means, which stay right.</summary>
+    public void ForgetGpus() => _gpus.Clear();
 
     /// <summary>Attributes a part of what was added for the same period to users.</summary>
     public void AddUsers(IReadOnlyDictionary<string, Amounts> held, DateTimeOffset from, DateTimeOffset to)
@@ -68,12 +79,20 @@ internal sealed class DailyUsage
                 GpuMilliSeconds = (long)Math.Round(known.GpuMilliSeconds + amounts.GpuMilli),
                 Users = _users.Count == 0 ? known.Users : UsersOn(day, known.Users ?? []),
                 Own = known.Own is null ? null : OwnOn(day, known.Own),
+                GpuUse = _gpus.TryGetValue(day, out var measured) ? Sum(known.GpuUse ?? new(), measured) : known.GpuUse,
             };
         }
 
         var older = byDate.Values.SkipLast(QueueUsage.UserDaysMax).Select(day => day with { Users = null });
         return [.. older.Concat(byDate.Values.TakeLast(QueueUsage.UserDaysMax)).TakeLast(QueueUsage.DaysMax)];
     }
+
+    private static QueueGpuUsage Sum(QueueGpuUsage stored, MeasuredGpus measured) => new()
+    {
+        HeldMilliSeconds = (long)Math.Round(stored.HeldMilliSeconds + measured.HeldMilli),
+        BusyMilliSeconds = (long)Math.Round(stored.BusyMilliSeconds + measured.BusyMilli),
+        MemoryMilliSeconds = (long)Math.Round(stored.MemoryMilliSeconds + measured.MemoryMilli),
+    };
 
     private QueueOwnUsage OwnOn(DateOnly day, QueueOwnUsage stored)
     {

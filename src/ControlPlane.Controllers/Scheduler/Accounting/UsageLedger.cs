@@ -20,7 +20,7 @@ internal sealed class UsageLedger(ControllerContext context, Informer configMaps
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(100);
 
     // This sample visits every running pod.
-    private static readonly TimeSpan UserSampleInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PodSampleInterval = TimeSpan.FromSeconds(1);
 
     // Soon enough to see a first Job in the report.
     private static readonly TimeSpan FirstWriteDelay = TimeSpan.FromSeconds(10);
@@ -31,7 +31,8 @@ internal sealed class UsageLedger(ControllerContext context, Informer configMaps
 
     private readonly Dictionary<string, Account> _accounts = [];
     private Dictionary<string, Dictionary<string, Amounts>> _heldByUsers = [];
-    private TimeSpan? _usersSampledAt;
+    private Dictionary<string, MeasuredGpus> _measuredGpus = [];
+    private TimeSpan? _podsSampledAt;
     private TimeSpan? _sampledAt;
     private TimeSpan _checkedAt;
     private DateTimeOffset? _startedAt;
@@ -50,8 +51,8 @@ internal sealed class UsageLedger(ControllerContext context, Informer configMaps
         var now = context.Time.GetUtcNow();
         var isFirst = _startedAt is null;
         _startedAt ??= now - elapsed;
-        SampleUsers(state, uptime);
         var heldByQueue = HeldIn(state);
+        SamplePods(state, heldByQueue, uptime);
         var ownByQueue = WithoutChildren(heldByQueue);
         foreach (var (queue, held) in heldByQueue)
         {
@@ -78,6 +79,7 @@ internal sealed class UsageLedger(ControllerContext context, Informer configMaps
             account.Open.Recent.AddPreemptions(preemptedCount - account.PreemptedCount, now);
             account.PreemptedCount = preemptedCount;
             if (_heldByUsers.TryGetValue(queue.Name, out var users)) account.Open.AddUsers(users, now - elapsed, now);
+            if (_measuredGpus.TryGetValue(queue.Name, out var gpus)) account.Open.AddGpus(gpus, now - elapsed, now);
         }
     }
 
@@ -160,10 +162,11 @@ internal sealed class UsageLedger(ControllerContext context, Informer configMaps
         };
     }
 
-    private void SampleUsers(ClusterState state, TimeSpan uptime)
+    private void SamplePods(ClusterState state, Dictionary<QueueNode, Amounts> held, TimeSpan uptime)
     {
-        if (uptime - _usersSampledAt < UserSampleInterval) return;
-        _usersSampledAt = uptime;
+        if (uptime - _podsSampledAt < PodSampleInterval) return;
+        _podsSampledAt = uptime;
+        _measuredGpus = MeasuredGpus.ByQueue(state, held);
         var recordsUsers = configMaps.Settings().IsEnabled(ClusterFeature.UsageByUser);
         _heldByUsers = state.Queues.All.Where(queue => queue.HasSubmitters && recordsUsers)
             .ToDictionary(queue => queue.Name, queue => HeldByUsersOf(state, queue));
@@ -181,6 +184,8 @@ internal sealed class UsageLedger(ControllerContext context, Informer configMaps
             }
             catch (ApiException rejection)
             {
+                // During an upgrade, the API rejects that field, which must not hold the hours back.
+                batch.ForgetGpus();
                 context.Logger.Rejected(
                     ClusterState.SchedulerName, $"the usage of queue {account.Queue}", rejection.Status.Message);
             }

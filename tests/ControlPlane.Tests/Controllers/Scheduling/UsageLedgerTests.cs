@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.QueueUsages;
 using ControlPlane.Tests.Controllers.Scheduling.Preemption;
 
@@ -91,6 +92,19 @@ public sealed class UsageLedgerTests : IDisposable
         var days = _cluster.Api.Find<QueueUsage>(null, "parent")!.Days;
         Assert.Equal(3000 * 86_400, days[1].CpuMilliSeconds);
         Assert.Equal(new QueueOwnUsage { CpuMilliSeconds = 1000 * 86_400 }, days[1].Own);
+    }
+
+    [Fact]
+    public async Task What_a_pod_reports_of_its_GPU_counts_for_its_queue_and_the_parent()
+    {
+        await _cluster.StepAsync();
+        var message = new GpuUse(500, 400, 100, 400).Message;
+        var condition = $"{{'type':'{GpuUse.ConditionType}','status':'True','message':'{message}'}}";
+        var patch = Given.Parse($"{{'status':{{'conditions':[{condition}]}}}}");
+        _cluster.Api.Patch(SteppedCluster.KeyOf(Assert.Single(_cluster.Pods)), patch, "status");
+        await RunAsync(minutes: 20);
+        Assert.All([HoursOf("a", ""), HoursOf("parent", "")],
+            hours => Assert.Equal((80.0, 25.0), (hours.GpuBusyPercent!.Value, hours.GpuMemoryPercent!.Value)));
     }
 
     [Fact]

@@ -28,6 +28,7 @@ public sealed class WarningReasonsTests
         ["JobSync.cs"] = ("Controllers/Jobs", $"new\\(\\s*false, {Literal}"),
         ["NetworkWarnings.cs"] = ("Agent/Networking", $"(BudgetExceeded = |spec.ports\", ){Literal}"),
         ["HeldSchedules.cs"] = ("Api/Kinds/CronJobs", $"\\bReason = {Literal}"),
+        ["GpuSupervisor.cs"] = ("Api/Kinds/Pods", $"\\b(Idle|OverFraction) = {Literal}"),
         ["VolumeWorker.cs"] = ("Agent/Volumes/External", "\"(?<reason>Failed\\w+)\""),
 
         // Their callers are among the calls above, or the reason is also in the pod's status.
@@ -99,6 +100,19 @@ public sealed class WarningReasonsTests
             "Event", $"ns/e{items.Count}",
             $"type: {type}, reason: {reason}, message: '{message}', lastTimestamp: '2026-01-01T{time}:00Z', "
             + $"involvedObject: {{uid: {ingress.Uid}}}");
+    }
+
+    [Fact]
+    public void An_idle_GPU_is_a_warning_about_its_pod()
+    {
+        GivenItems items = [];
+        var pod = items.Add("Pod", "team/notebook", "spec: {nodeName: n1}, status: {phase: Running, conditions: "
+            + "[{type: Ready, status: 'True', lastTransitionTime: '2026-01-01T00:00:00Z'}]}");
+        items.Add("Event", "team/e", "type: Warning, reason: GpuIdle, lastTimestamp: '2026-01-01T00:56:00Z', "
+            + $"involvedObject: {{uid: {pod.Uid}}}");
+
+        var problem = Assert.Single(new ClusterSnapshot(items, Now).Problems);
+        Assert.Equal(("holds a GPU that is idle", ProblemRank.Warning), (problem.What, problem.Rank));
     }
 
     [Theory]

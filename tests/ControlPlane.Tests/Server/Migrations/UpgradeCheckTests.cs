@@ -110,6 +110,9 @@ public sealed class UpgradeCheckTests
         + "Pod a/p; Pod b/p; Pod c/p", "namespace a")]
     [InlineData($"Pod ns/a spec: {{hostNetwork: true, {Ports}}}; Pod ns/b spec: {{{Ports}}}; "
         + $"Pod kube-system/controlplane-ingress-a spec: {{hostNetwork: true, {Ports}}}", "pod ns/a")]
+    [InlineData("Node a metadata: {labels: {controlplane.dev/runtime: process}}, "
+        + "status: {capacity: {nvidia.com/gpu: '1'}}; Node b metadata: {labels: {controlplane.dev/runtime: oci}}, "
+        + "status: {capacity: {nvidia.com/gpu: '1'}}", "node a")]
     public async Task Work_that_runs_without_its_protection_is_named(string objects, string affected)
     {
         StoreSettings(off: null);
