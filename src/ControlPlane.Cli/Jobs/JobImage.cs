@@ -25,7 +25,7 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
     public bool HasHome { get; init; }
 
     /// <summary>
-    /// Null unless the image's <c>$HOME</c> is the directory that is kept. A task then gets another one for its caches,
+    /// Null unless the image's <c>$HOME</c> is <c>/app</c>, which is kept. A task then gets another one for its caches,
     /// and Python must still find the user's packages here.
     /// </summary>
     public string? PythonUserBase { get; init; }

@@ -59,8 +59,9 @@ internal sealed class JobImageBuilder(
             session.Terminal.Error.WriteLine($"warning: the next job will reuse nothing of this image: {problem}");
         }
 
-        var home = built.Image.FindVariable("HOME");
-        var isHomeKept = home is not null && home == built.Image.WorkingDirectory;
+        // Another image may have its settings or data in its own home.
+        var home = $"/{DirectoryLayer.Root}";
+        var isHomeKept = built.Image.FindVariable("HOME") == home && built.Image.WorkingDirectory == home;
         return new(built.App.Image, built.App.UserId ?? AppBuild.DefaultUserId)
         {
             Directory = built.Image.WorkingDirectory is ['/', _, ..] directory ? directory : null,

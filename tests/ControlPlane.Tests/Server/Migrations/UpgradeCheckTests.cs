@@ -130,7 +130,7 @@ public sealed class UpgradeCheckTests
         Store("Service ns/a spec: {type: LoadBalancer}; Service ns/b spec: {type: NodePort}; "
             + "Service ns/c spec: {type: LoadBalancer, loadBalancerIP: 198.51.100.9}; "
             + "Service ns/d spec: {type: LoadBalancer, loadBalancerSourceRanges: [0.0.0.0/0]}");
-        var affected = (await UpgradeCheck.RunAsync(_api, Stop)).Select(finding => finding.Problem.Split(':')[0]);
+        var affected = (await UpgradeCheck.RunAsync(_api, [], Stop)).Select(finding => finding.Problem.Split(':')[0]);
         Assert.Equal(isNamed ? "the upgrade affects service ns/a" : null, affected.SingleOrDefault());
     }
 
