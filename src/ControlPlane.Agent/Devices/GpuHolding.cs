@@ -1,5 +1,4 @@
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Quantities;
 using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Agent.Devices;
