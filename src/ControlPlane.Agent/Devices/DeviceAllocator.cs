@@ -108,13 +108,13 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
     private async Task AllocateAsync(string uid, DeviceRequest request, DeviceEndpoint plugin, CallOptions call)
     {
         // A plug-in may have taken the GPUs over since the container's last start.
-        var own = Load(uid).FindAll(one => !one.IsBuiltIn);
+        var own = Load(uid).FindAll(IsKept);
         if (own.Exists(one => one.Container == request.Container && one.Resource == request.Resource)) return;
         if (request.Resource == NodeTable.GpuName) RequireKnownGpuUsers();
         var ids = await ChooseAsync(request, own.FindAll(one => one.Resource == request.Resource), plugin, call);
         var wanted = new DeviceIds { Ids = { ids } };
         var grants = await plugin.Client.AllocateAsync(new() { Containers = { wanted } }, call);
-        own.Add(new()
+        var assignment = new DeviceAssignment
         {
             Container = request.Container,
             Resource = request.Resource,
@@ -123,8 +123,12 @@ internal sealed class DeviceAllocator(string data, DeviceInventory inventory, Ti
                 ?? throw new RpcException(new(StatusCode.Internal, "Allocate returned no container")),
             Share = request.Share,
             IsReusable = request.IsReusable,
-        });
-        Save(uid, own);
+        };
+
+        // Another container of the pod may have got its GPUs during the plug-in's calls.
+        Save(uid, [.. Load(uid).FindAll(IsKept), assignment]);
+
+        bool IsKept(DeviceAssignment saved) => !saved.IsBuiltIn || saved.Resource != request.Resource;
     }
 
     private void AllocateBuiltIn(Pod pod, DeviceRequest request, GpuReading reading)
