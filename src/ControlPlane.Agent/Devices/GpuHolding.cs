@@ -51,6 +51,10 @@ internal sealed record GpuHolding(Pod Pod, IReadOnlyList<string> Uuids, double P
     public bool IsSqueezedOn(Gpu gpu) =>
         IsFraction && gpu.TotalBytes - gpu.UsedBytes + UsedBytesOn(gpu) < HeldBytesOn(gpu);
 
+    /// <summary>Names it in a message on another pod, whose readers may have no access to this namespace.</summary>
+    public string NameFor(Pod neighbor) => Pod.Metadata.Namespace == neighbor.Metadata.Namespace
+        ? $"pod {Pod.Metadata.Namespace}/{Pod.Metadata.Name}" : "a pod in another namespace";
+
     public string DescribeExcessOn(Gpu gpu) => $"uses {UsedBytesOn(gpu) >> 20} MiB of {gpu.Name}, "
         + $"where its fraction is {HeldBytesOn(gpu) >> 20} MiB";
 

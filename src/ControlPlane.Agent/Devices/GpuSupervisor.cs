@@ -74,9 +74,8 @@ internal sealed class GpuSupervisor(
             from gpu in victim.In(reading)
             where victim.IsSqueezedOn(gpu)
             from other in Holders().Select(one => one.Holding)
-            let name = other.Pod.Metadata
-            where name.Uid != victim.Pod.Metadata.Uid && other.ExceedsFractionOn(gpu)
-            select $"Less than this pod's fraction of GPU memory was free: pod {name.Namespace}/{name.Name} "
+            where other.Pod.Metadata.Uid != victim.Pod.Metadata.Uid && other.ExceedsFractionOn(gpu)
+            select $"Less than this pod's fraction of GPU memory was free: {other.NameFor(victim.Pod)} "
                 + other.DescribeExcessOn(gpu);
         return causes.FirstOrDefault();
     }

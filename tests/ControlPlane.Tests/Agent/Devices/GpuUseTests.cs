@@ -89,6 +89,15 @@ public sealed class GpuUseTests
         Assert.Equal((16.0, 75.0, 25.0), (hours.Gpu, hours.GpuBusyPercent!.Value, hours.GpuMemoryPercent!.Value));
     }
 
+    [Theory]
+    [InlineData("red", "pod red/greedy")]
+    [InlineData("blue", "a pod in another namespace")]
+    public void A_neighbor_is_named_only_within_its_namespace(string reader, string expected)
+    {
+        var greedy = new GpuHolding(PodOf("metadata: {namespace: red, name: greedy}"), ["a"], Part: 0.5);
+        Assert.Equal(expected, greedy.NameFor(PodOf($$"""metadata: {namespace: {{reader}} }""")));
+    }
+
     private static Pod PodOf(string yaml) => RuntimeNode.Parse(yaml).Deserialize(Pod.TypeInfo)!;
 
     private static GpuReading ReadingOf(params int?[] busyPercents) => new([.. busyPercents.Select((busy, index) =>
