@@ -7,6 +7,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Views;
 using ControlPlane.Api.Wire;
+using ControlPlane.Placement.Columns;
 
 namespace ControlPlane.Agent.Devices;
 
@@ -46,6 +47,8 @@ internal sealed class GpuSupervisor(
             else if (holding.FailureIn(reading) is not { } failure) Measure(actor, holding, reading);
             else if (actor.State is { Stop: null }) runner.Evict(actor, PodInput.Stop.GpuFailure(failure));
         }
+
+        EvictStranded(reading, holders);
     }
 
     /// <summary>
@@ -55,6 +58,25 @@ internal sealed class GpuSupervisor(
     /// <returns>Null if the pod has no GPU. Otherwise the exit to report, after any eviction.</returns>
     public Task<PodInput>? Diagnose(PodActor actor, PodInput.Exited exit) =>
         !monitor.IsReplaced() && HoldingOf(actor) is { } holding ? DiagnoseAsync(holding, exit) : null;
+
+    // The scheduler learns of a failure with the node's next status. Until then it can bind a pod for the failed GPU,
+    // typically the replacement of the evicted one, which would wait here while other nodes are free.
+    private void EvictStranded(GpuReading reading, List<(PodActor Actor, GpuHolding Holding)> holders)
+    {
+        if (reading.Problem is not null || reading.Gpus.FirstOrDefault(gpu => gpu.HasFailed) is not { } failed) return;
+        var held = holders.Where(one => one.Actor.State is { Stop: null }).SelectMany(one => one.Holding.Uuids);
+        var freeCount = reading.Available.Select(gpu => gpu.Uuid).Except(held).Count();
+        foreach (var actor in runner.Actors)
+        {
+            if (actor.State is not { IsOver: false, Stop: null } state) continue;
+            if (state.Containers.Any(container => container.Phase == ContainerPhase.Running)) continue;
+            if (!DeviceRequest.Of(actor.Pod).Any(NeedsMore) || HoldingOf(actor) is not null) continue;
+            runner.Evict(actor, PodInput.Stop.GpuFailure($"{failed.Name} {failed.Fault}"));
+        }
+
+        bool NeedsMore(DeviceRequest request) =>
+            request is { Resource: NodeTable.GpuName, Share: "" } && request.Count > freeCount;
+    }
 
     private async Task<PodInput> DiagnoseAsync(GpuHolding holding, PodInput.Exited exit)
     {
