@@ -39,7 +39,15 @@ internal sealed class GpuLabeler(
     private async Task LabelAsync(CancellationToken stopping)
     {
         if (monitor.IsReplaced() || monitor.Latest is not { Problem: null } reading) return;
-        if (Interlocked.Exchange(ref _unchecked, null) is not { } node) return;
+        if (Volatile.Read(ref _unchecked) is not { } node) return;
+        await WriteAsync(node, reading, stopping);
+
+        // Only now, so that a failed write is repeated.
+        Interlocked.CompareExchange(ref _unchecked, null, node);
+    }
+
+    private async Task WriteAsync(Node node, GpuReading reading, CancellationToken stopping)
+    {
         var written = File.Exists(_file) ? File.ReadAllLines(_file) : [];
         var changes = new JsonObject();
         foreach (var (name, value) in LabelsOf(reading))
