@@ -71,7 +71,11 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
             while (true)
             {
                 // The OOM killer can be faster than this loop.
-                if (borrowers.Exists(actor => actor.State?.FailedBy == StopCause.MemoryShort)) Withdraw();
+                if (borrowers.Exists(actor => actor.State is { FailedBy: StopCause.MemoryShort, HasFailedGpu: false }))
+                {
+                    Withdraw();
+                }
+
                 borrowers = [.. Live.Where(actor => Reclaiming.IsRevocable(actor.Pod))];
                 var hasBorrowers = borrowers.Count > 0;
                 if (hasBorrowers) RelievePressure();
