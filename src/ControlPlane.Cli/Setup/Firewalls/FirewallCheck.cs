@@ -58,7 +58,11 @@ internal sealed record FirewallCheck(IPAddress Address, string Link, IPAddress? 
                     + $"by `ufw route allow from {pods}` and `ufw route allow to {pods}`");
         }
 
-        var query = new Packet("input", "udp", 53, local, Address, PodLink) { IsFromOrToPod = true };
+        var query = new Packet("input", "udp", 53, local, Address, PodLink)
+        {
+            IsFromOrToPod = true,
+            IsTranslated = true,
+        };
         if (BlockerOf(tables, query) is { } input)
         {
             yield return new(DoctorCheck.Network, true, $"pods' DNS queries to this host are blocked by {input}",

@@ -10,6 +10,9 @@ internal sealed record Packet(
     string Hook, string Protocol, int Port, IPAddress? Source, IPAddress Destination, string In, string Out = "")
 {
     public bool IsFromOrToPod { get; init; }
+
+    /// <summary>Whether a DNAT rule has changed its destination, which iptables matches as a state.</summary>
+    public bool IsTranslated { get; init; }
 }
 
 internal enum Verdict

@@ -111,6 +111,17 @@ public sealed class FirewallCheckTests
         Run(Server, [IptablesParser.Parse(Ufw + Open, isLegacy: true)]).Select(finding => finding.Check));
 
     [Fact]
+    public void A_legacy_firewall_passes_with_the_rules_that_the_agent_asks_for()
+    {
+        const string rules = """
+            -A INPUT -s 10.244.0.0/16 -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j ACCEPT
+            -A FORWARD -s 10.244.0.0/16 -j ACCEPT
+            -A FORWARD -d 10.244.0.0/16 -j ACCEPT
+            """;
+        Assert.Empty(Run(Server, [IptablesParser.Parse(Ufw + Open + rules, isLegacy: true)]));
+    }
+
+    [Fact]
     public void Tables_of_nftables_are_followed_through_their_jumps()
     {
         const string rule = "the rule `reject with icmpx admin-prohibited` (nft table inet firewalld)";
