@@ -21,6 +21,7 @@ internal static class LegacyFirewall
     // ipt_get_entries, and each ipt_entry in it.
     private const int NameBytes = 32, EntriesAt = 40;
     private const int SourceAt = 0, DestinationAt = 4, TargetOffsetAt = 88, NextOffsetAt = 90, VerdictAt = 32;
+    private const int ProtocolAt = 80;
     private const int Drop = -1, Accept = -2;
 
     /// <summary>Returns the allow rules that are absent from chains whose policy is DROP.</summary>
@@ -56,6 +57,9 @@ internal static class LegacyFirewall
         if (VerdictOf(policy) != Drop) return false;
         for (var at = 0; at < entries.Length; at += BitConverter.ToUInt16(entries, at + NextOffsetAt))
         {
+            // A rule that opens one port to pods, which needs a protocol, does not admit their other traffic.
+            if (BitConverter.ToUInt16(entries, at + ProtocolAt) != 0) continue;
+
             // User-defined chains follow the built-in ones. "ufw allow" puts its rules there.
             var isReachable = at >= Offset(FirstRulesAt, hook) && at < policy || at > Offset(PoliciesAt, Output);
             var address = new IPAddress(entries.AsSpan(at + (rule.IsFromPods ? SourceAt : DestinationAt), 4));

@@ -70,7 +70,10 @@ public sealed class HostFirewallTests
         firewall.Open(recheck: true);
         Assert.Null(firewall.Warning);
         Shell("iptables-legacy -w -P FORWARD DROP; iptables-legacy -w -P INPUT DROP");
+        const string onePort = "INPUT -s 10.244.0.0/16 -p tcp --dport 9100 -j ACCEPT";
+        Shell($"iptables-legacy -w -A {onePort}");
         firewall.Open(recheck: true);
+        Shell($"iptables-legacy -w -D {onePort}");
         Shell(firewall.Warning!.Split("Run as root: ")[1]);
         Assert.Equal(Opened, Shell("iptables-legacy -w -S"));
         firewall.Open(recheck: true);
