@@ -71,16 +71,7 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         (app, var buildAsync) = await builder.PrepareAsync(plan, files.Paths, app, current, stop);
 
         // The release validates again under its lock. This check fails before minutes are spent on a build.
-        var isNameChosen = request.Name is not null && !request.IsCommit;
-        if (!isNameChosen)
-        {
-            // A remote names its app, and CI pushes one repository to several.
-            var compared = request.Push is null ? origin : null;
-            await RenameGuard.RequireNoRenameAsync(store, request.Directory, compared, stop);
-        }
-
-        await AppRollout.ValidateAsync(store, app, stop);
-        await DatabaseProvisioner.ValidateAsync(store, app, null, stop);
+        await ValidateAsync(store, app, origin, stop);
         if (isDryRun)
         {
             await WarnOfLostFilesAsync(store, app, plan, files, image: null, stop);
@@ -102,6 +93,20 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         await DatabaseMaintenance.AnnounceUpdatesAsync(session, app, publisher, plan, stop);
         if (await HostSurvival.ReadAsync(store, stop) is { } survival) terminal.Out.WriteLine(survival.Line);
         await session.AnnounceAsync(release, stop);
+    }
+
+    private async Task ValidateAsync(AppStore store, AppVersion app, string? origin, CancellationToken stop)
+    {
+        var isNameChosen = request.Name is not null && !request.IsCommit;
+        if (!isNameChosen)
+        {
+            // A remote names its app, and CI pushes one repository to several.
+            var compared = request.Push is null ? origin : null;
+            await RenameGuard.RequireNoRenameAsync(store, request.Directory, compared, stop);
+        }
+
+        await AppRollout.ValidateAsync(store, app, stop);
+        await DatabaseProvisioner.ValidateAsync(store, app, null, stop);
     }
 
     private DeployPlan Complete(DeployPlan plan, AppDefinition definition, List<string> paths)

@@ -54,15 +54,12 @@ internal sealed class ContainerDependencies(
             (pod, container) = TokenVolumes.AddDefault(pod, container);
         }
 
-        var sources = new Dictionary<SourceName, SourceData?>();
         var volumes = new PodVolumes(pod, new(data, pod.Metadata.Uid), getsVolumes || Sandbox.IsPossible);
         var mounted = volumes.VolumesOf(container).ToList();
         var requests = await MountAllAsync(pod, container, volumes, cancellationToken);
-        foreach (var source in
-            ContainerEnvironment.SourcesOf(container).Union(mounted.SelectMany(ProjectedFiles.SourcesOf)))
-        {
-            sources[source] = await reader.ReadAsync(pod, source, cancellationToken);
-        }
+        var names = ContainerEnvironment.SourcesOf(container).Union(mounted.SelectMany(ProjectedFiles.SourcesOf));
+        var sources = new Dictionary<SourceName, SourceData?>();
+        foreach (var name in names) sources[name] = await reader.ReadAsync(pod, name, cancellationToken);
 
         var services = await reader.ServicesAsync(pod, cancellationToken);
         var paths = new Dictionary<string, string>();
