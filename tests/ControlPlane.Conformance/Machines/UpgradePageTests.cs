@@ -34,8 +34,11 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
         await SubmitJobsAsync(5);
         await RollBackAsync(released);
 
+        var running = await RunningPodsAsync();
         await UpgradeAsync(steps);
         await AssertProgressAsync();
+        Assert.NotEmpty(running);
+        Assert.Empty(running.Except(await RunningPodsAsync()));
         await RunAsync($"{Deploy} shop\n{DeployOrders}");
         await RunAsync(
             $"kubectl wait --for condition=Ready databaseservers shop-postgres orders-postgres {TestTimeout.Flag}");
@@ -50,6 +53,11 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
         await RestoreClusterAsync(backups);
         Assert.Matches(@"^ *\d{3,} good\n$", responses);
     }
+
+    // Those of the apps and their databases.
+    private async Task<string[]> RunningPodsAsync() => LinesOf(await RunAsync(
+        "kubectl get pods --field-selector status.phase=Running --no-headers -o custom-columns="
+        + "'NAME:.metadata.name,UID:.metadata.uid,RESTARTS:.status.containerStatuses[0].restartCount' | tr -s ' '"));
 
     private async Task UpgradeAsync(string[] steps)
     {

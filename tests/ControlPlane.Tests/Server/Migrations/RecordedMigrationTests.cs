@@ -70,7 +70,8 @@ public sealed class RecordedMigrationTests
 
     private static IEnumerable<JsonObject> LastCopy() =>
         from phase in (string[])["Released", "Bound"]
-        select TestPipeline.Parse($"apiVersion: v1, kind: PersistentVolume, metadata: {{name: {phase.ToLowerInvariant()}, "
+        let name = phase.ToLowerInvariant()
+        select TestPipeline.Parse($"apiVersion: v1, kind: PersistentVolume, metadata: {{name: {name}, "
             + $"uid: {phase}, annotations: {{{LocalVolumeAnnotations.LastCopy}: team claim}}}}, spec: {{capacity: "
             + "{storage: 1Gi}, accessModes: [ReadWriteOnce], hostPath: {path: /a}, persistentVolumeReclaimPolicy: "
             + $"Retain}}, status: {{phase: {phase}}}");
