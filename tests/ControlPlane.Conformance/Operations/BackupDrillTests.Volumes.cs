@@ -20,7 +20,7 @@ public sealed partial class BackupDrillTests
         print("leased", flush=True)
         while True:
             signal.sigwait([signal.SIGIO])
-            os.ftruncate(file, os.fstat(file).st_size - 1)
+            for each in (file, other): os.ftruncate(each, os.fstat(each).st_size - 1)
             fcntl.fcntl(other, fcntl.F_SETLEASE, fcntl.F_WRLCK)
             fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_UNLCK)
             file, other = other, file
