@@ -98,6 +98,7 @@ public sealed partial class UpgradePageTests(ITestOutputHelper output) : ShopHos
             await UseBinaryAsync(host, released);
         }
 
+        await RunAsync("kubectl rollout restart -n kube-system daemonset/controlplane-ingress");
         await UntilProxiesRunAsync(released);
         await AssertProgressAsync();
         await RunAsync($"""
