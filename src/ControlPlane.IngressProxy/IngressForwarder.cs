@@ -162,8 +162,7 @@ internal sealed class IngressForwarder : IDisposable
                 }
 
                 var attempt = new UpstreamAttempt(upstream, endpoint, failed, request.CanBeReplayed, _health);
-                var error = await (upstream.IsHttp2 || IsGrpc(context.Request)
-                    ? _http2.SendAsync(context, request, endpoint) : SendHttp1Async(context, request, attempt));
+                var error = await SendAsync(context, request, attempt, upstream.IsHttp2);
                 if (error is null) return;
                 Log(attempt.Endpoint, error);
                 if (!IsUnsent(error) && !attempt.IsSilent) request.DropCount++;
@@ -195,7 +194,35 @@ internal sealed class IngressForwarder : IDisposable
             : ": they refuse connections, or their nodes are unreachable";
     }
 
-    /// <returns>The pod's error, or null if its response was relayed.</returns>
+    /// <returns>The pod's error, or null if the client has got a response.</returns>
+    private Task<Exception?> SendAsync(
+        HttpContext context, ProxiedRequest request, UpstreamAttempt attempt, bool isHttp2)
+    {
+        if (isHttp2 || IsGrpc(context.Request)) return _http2.SendAsync(context, request, attempt.Endpoint);
+        return request is { IsChunked: true, App: not null }
+            ? SendStreamedAsync(context, request, attempt) : SendHttp1Async(context, request, attempt);
+    }
+
+    private async Task<Exception?> SendStreamedAsync(
+        HttpContext context, ProxiedRequest request, UpstreamAttempt attempt)
+    {
+        if (request.BodyStart is null) await StreamedBody.BufferAsync(context, request, _time);
+        bool isRejected;
+        try
+        {
+            isRejected = request.IsChunked
+                && await StreamedBody.RequiresLengthAsync(attempt.Endpoint, request, _time, context.RequestAborted);
+        }
+        catch (HttpRequestException unanswered)
+        {
+            return unanswered;
+        }
+
+        if (!isRejected) return await SendHttp1Async(context, request, attempt);
+        await FailAsync(context, request, 411, StreamedBody.LengthRequiredMessage);
+        return null;
+    }
+
     private async Task<Exception?> SendHttp1Async(HttpContext context, ProxiedRequest request, UpstreamAttempt attempt)
     {
         // The only replay must not be spent on a connection that the pod has just closed.

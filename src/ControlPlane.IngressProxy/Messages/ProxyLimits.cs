@@ -15,6 +15,12 @@ internal static class ProxyLimits
     /// <summary>How often pods may take one request and drop it. Bounds the pods that a request can crash.</summary>
     public const int DropsMax = 2;
 
+    /// <summary>An app gets a streamed request body of up to this size with its length.</summary>
+    public const int BufferedBodyMaxBytes = 1024 * 1024;
+
+    /// <summary>How long the proxy waits for the end of such a body. It delays the start of a duplex stream.</summary>
+    public static readonly TimeSpan BufferingTimeout = TimeSpan.FromSeconds(2);
+
     /// <summary>For all attempts to ask an authentication service.</summary>
     public static readonly TimeSpan AuthTimeout = TimeSpan.FromSeconds(30);
 

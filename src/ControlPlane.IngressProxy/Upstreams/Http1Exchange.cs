@@ -79,8 +79,6 @@ internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request,
 
     private bool IsExtendedConnect => request.Upgrade is not null && HttpMethods.IsConnect(context.Request.Method);
 
-    private bool IsChunked => request.HasBody && request.Upgrade is null && context.Request.ContentLength is null;
-
     // Kestrel discards the rest of the body, so that no reset overtakes the response, but not after a canceled read.
     private async Task StopUploadAsync(Task upload)
     {
@@ -103,7 +101,7 @@ internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request,
         head.Append(request.Target);
         head.Append(" HTTP/1.1\r\n"u8);
         foreach (var (name, value) in request.Headers) head.AppendHeader(name, value);
-        if (IsChunked) head.AppendHeader("Transfer-Encoding", "chunked");
+        if (request.IsChunked) head.AppendHeader("Transfer-Encoding", "chunked");
         if (request.Upgrade is { } protocols)
         {
             head.AppendHeader("Upgrade", protocols);
@@ -136,7 +134,7 @@ internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request,
                 _continue.TrySetResult();
             }
 
-            if (hasBody && !await SendAsync(context.Request.Body, IsChunked)) return;
+            if (hasBody && !await SendAsync(context.Request.Body, request.IsChunked)) return;
             _isRequestSent = true;
 
             // A client that has left looks like one that has only closed its sending side. The pod decides.
@@ -160,7 +158,14 @@ internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request,
         {
             while (true)
             {
-                var count = await source.ReadAsync(buffer.AsMemory(ChunkHeaderSizeBytes..^2), _stop.Token);
+                var free = buffer.AsMemory(ChunkHeaderSizeBytes..^2);
+                var count = await (request.BodyStart ?? source).ReadAsync(free, _stop.Token);
+                if (count == 0 && request.BodyStart is not null)
+                {
+                    request.BodyStart = null;
+                    continue;
+                }
+
                 var start = ChunkHeaderSizeBytes;
                 var end = ChunkHeaderSizeBytes + count;
                 if (isChunked)

@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Globalization;
+using System.IO.Pipelines;
 using System.Net;
 using ControlPlane.IngressProxy.Messages;
 using ControlPlane.IngressProxy.Traffic;
@@ -30,6 +32,7 @@ internal sealed class ProxiedRequest
         {
             Headers.Add(("Content-Length", length.ToString(CultureInfo.InvariantCulture)));
         }
+        else IsChunked = HasBody && Upgrade is null;
 
         forwarded.AddTo(Headers, context);
     }
@@ -41,6 +44,12 @@ internal sealed class ProxiedRequest
     public HeaderList Headers { get; } = [];
 
     public bool HasBody { get; }
+
+    /// <summary>Whether it has a body whose length is unknown.</summary>
+    public bool IsChunked { get; private set; }
+
+    /// <summary>The bytes of the body that the proxy has read and not yet sent, or null.</summary>
+    public Stream? BodyStart { get; set; }
 
     /// <summary>The Service to which the request was routed, or null.</summary>
     public string? ServiceUid { get; set; }
@@ -62,6 +71,18 @@ internal sealed class ProxiedRequest
 
     /// <summary>Canceled when an HTTP/1 client has closed its sending side.</summary>
     public CancellationToken InputClosed { get; }
+
+    /// <param name="isComplete">Whether the bytes are the whole body.</param>
+    public void SetBodyStart(ReadOnlyMemory<byte> bytes, bool isComplete)
+    {
+        BodyStart = PipeReader.Create(new ReadOnlySequence<byte>(bytes)).AsStream();
+
+        // Kestrel has sent its own 100.
+        Headers.Remove("Expect");
+        if (!isComplete) return;
+        IsChunked = false;
+        Headers.Add(("Content-Length", bytes.Length.ToString(CultureInfo.InvariantCulture)));
+    }
 
     private string ReadHttp1(string head)
     {

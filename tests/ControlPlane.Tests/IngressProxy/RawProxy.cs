@@ -1,5 +1,8 @@
+using System.Collections.Immutable;
 using System.Net;
 using System.Net.Sockets;
+using ControlPlane.Api.Kinds.Apps;
+using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.IngressProxy;
 using ControlPlane.IngressProxy.Listeners;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -28,6 +31,20 @@ internal sealed class RawProxy : IAsyncDisposable
     public IngressForwarder Forwarder { get; }
 
     public IngressListener Listener { get; }
+
+    /// <summary>Makes the pod that of the app <c>shop</c>, whose Service has the UID <c>shop</c>.</summary>
+    public void ServeApp(string? appProtocol = null)
+    {
+        var service = IngressProxyTests.ServiceOf("one", 1);
+        var labels = ImmutableDictionary<string, string>.Empty.Add(AppLabels.App, "shop");
+        service = service with
+        {
+            Metadata = service.Metadata with { Uid = "shop", Labels = labels },
+            Spec = new() { Ports = [new() { Port = 80, AppProtocol = appProtocol }] },
+        };
+        var claims = IngressClaims.Of([IngressProxyTests.IngressOf("one", null, "/", 1)], [], []);
+        Forwarder.Routes = new(claims, [service], [IngressProxyTests.SliceOf("one", 1, PodPort)]);
+    }
 
     /// <summary>Opens a connection to the proxy and sends these bytes.</summary>
     public async Task<RawPeer> SendAsync(string bytes)
