@@ -20,11 +20,15 @@ internal sealed class IngressForwarder : IDisposable
     private const int PausesMax = 20;
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
+    private const string NoResponseMessage = "the pod closed the connection without a response";
+
     private static readonly string IdleMessage = $"no data moved for {ProxyLimits.IdleTimeout.TotalMinutes} minutes";
 
     private readonly UpstreamConnectionPool _pool;
     private readonly EndpointHealth _health;
     private readonly Http2Forwarder _http2;
+    private readonly RequestRecorder _recorder;
+    private readonly Action<HttpContext, ProxiedRequest> _onInputClosed;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private long _loggedAt;
@@ -35,6 +39,8 @@ internal sealed class IngressForwarder : IDisposable
         _logger = logger;
         Traffic = new(time);
         Apps = new(time);
+        _recorder = new(Traffic, Apps, time);
+        _onInputClosed = _recorder.OnInputClosed;
         _pool = new(time);
         _health = new(time);
         _http2 = new(_health, time);
@@ -68,7 +74,7 @@ internal sealed class IngressForwarder : IDisposable
                 return;
             }
 
-            request = new ProxiedRequest(context, Forwarded);
+            request = new ProxiedRequest(context, Forwarded) { StartedAt = started };
 
             // HttpRequest.Host would decode Punycode, in which Ingresses name international hosts.
             var authority = new HostString(context.Request.Headers.Host.ToString());
@@ -81,11 +87,12 @@ internal sealed class IngressForwarder : IDisposable
         catch (OperationCanceledException canceled)
         {
             var isGone = canceled is ConnectionAbortedException || context.RequestAborted.IsCancellationRequested;
+            request?.HasClientLeft = isGone && !context.Response.HasStarted;
             if (isGone) context.Abort();
             else await FailAsync(context, request, 504, IdleMessage);
         }
 
-        if (request is not null) Record(context, request, _time.GetElapsedTime(started));
+        if (request is not null) _recorder.OnEnded(context, request);
     }
 
     public void Dispose()
@@ -93,20 +100,6 @@ internal sealed class IngressForwarder : IDisposable
         _pool.Dispose();
         _http2.Dispose();
         Rules.Dispose();
-    }
-
-    private void Record(HttpContext context, ProxiedRequest request, TimeSpan elapsed)
-    {
-        if (request.ServiceUid is { } service)
-        {
-            var latency = request.Upgrade is null ? elapsed : (TimeSpan?)null;
-            Traffic.Record(service, context.Response.StatusCode, latency);
-            if (request.App is not null) Apps.Count(request.App, context.Response.StatusCode, latency);
-        }
-
-        var isFailure = request.Failure is not null;
-        if (request.App is not { } app || !(isFailure || app.LogsAllRequests)) return;
-        Apps.Log(app, RequestLogLine.Of(context, request, elapsed), isFailure);
     }
 
     private Task RouteAsync(HttpContext context, ProxiedRequest request, HostString authority)
@@ -164,12 +157,19 @@ internal sealed class IngressForwarder : IDisposable
                 var attempt = new UpstreamAttempt(upstream, endpoint, failed, request.CanBeReplayed, _health);
                 var error = await SendAsync(context, request, attempt, upstream.IsHttp2);
                 if (error is null) return;
+                if (IsCausedByClient(request, error))
+                {
+                    request.HasClientLeft = !context.Response.HasStarted;
+                    await RespondAsync(context, 502, NoResponseMessage);
+                    return;
+                }
+
                 Log(attempt.Endpoint, error);
                 if (!IsUnsent(error) && !attempt.IsSilent) request.DropCount++;
                 if (context.Response.HasStarted || !CanRetry(request, error))
                 {
                     await FailAsync(context, request, 502, error is InvalidDataException
-                        ? error.Message : "the pod closed the connection without a response");
+                        ? error.Message : NoResponseMessage);
                     return;
                 }
 
@@ -238,7 +238,7 @@ internal sealed class IngressForwarder : IDisposable
                 return refused;
             }
 
-            using var exchange = new Http1Exchange(context, request, pod, attempt.OnSilent, _time);
+            using var exchange = new Http1Exchange(context, request, pod, attempt.OnSilent, _onInputClosed, _time);
             var isReusable = false;
             try
             {
@@ -266,6 +266,10 @@ internal sealed class IngressForwarder : IDisposable
     private static bool CanRetry(ProxiedRequest request, Exception error) => IsUnsent(error)
         || (request is { CanBeReplayed: true, DropCount: < ProxyLimits.DropsMax } && error is not InvalidDataException
             && !request.InputClosed.IsCancellationRequested);
+
+    // Many servers close the connection in return when the client's FIN reaches them.
+    private static bool IsCausedByClient(ProxiedRequest request, Exception error) =>
+        request.InputClosed.IsCancellationRequested && error is not InvalidDataException && !IsUnsent(error);
 
     private static bool IsUnsent(Exception error) =>
         error is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError };

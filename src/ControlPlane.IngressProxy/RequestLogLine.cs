@@ -10,15 +10,15 @@ internal static class RequestLogLine
 {
     private const int FieldLengthMax = 256;
 
-    public static string Of(HttpContext context, ProxiedRequest request, TimeSpan duration)
+    public static string Of(HttpContext context, ProxiedRequest request, int status, TimeSpan duration, string? error)
     {
         // Java's servers put a session ID after a semicolon.
         var path = request.Target.Split(['?', '#', ';'], 2)[0];
         var host = context.Request.Headers.Host.ToString();
         var line = string.Create(CultureInfo.InvariantCulture,
-            $"{Escape(context.Request.Method)} {Escape(host)}{Escape(path)} status={context.Response.StatusCode} "
+            $"{Escape(context.Request.Method)} {Escape(host)}{Escape(path)} status={status} "
             + $"duration={duration.TotalMilliseconds:0}ms client={request.Headers.Get("X-Real-IP")}");
-        return request.Failure is null ? line : $"{line} error=\"{Escape(request.Failure)}\"";
+        return error is null ? line : $"{line} error=\"{Escape(error)}\"";
     }
 
     private static string Escape(string text)

@@ -9,8 +9,11 @@ namespace ControlPlane.Api.Wire;
 /// <param name="Minute">The Unix time in minutes.</param>
 internal sealed record AppSample(string Kind, long Minute, long[] Values)
 {
-    /// <summary>The values are requests, errors and the buckets of the latency histogram.</summary>
-    public const string Traffic = "traffic";
+    /// <summary>The values are requests, errors, the latency histogram's buckets, and abandoned requests.</summary>
+    public const string Traffic = "requests";
+
+    /// <summary>What releases up to 0.7 have stored instead, with fewer buckets.</summary>
+    public const string CoarseTraffic = "traffic";
 
     /// <summary>The values are the CPU time in milliseconds and the peak memory in bytes.</summary>
     public const string Usage = "usage";

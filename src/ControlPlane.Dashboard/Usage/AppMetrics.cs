@@ -66,7 +66,7 @@ internal sealed record AppMetrics(
             var step = steps[(sample.Minute - firstMinute) / period.StepMinutes] ??= new();
             if (sample.Kind == AppSample.Usage) step.AddUsage(sample, line.Node);
             step.AddProcess(sample);
-            if (sample.Kind != AppSample.Traffic) continue;
+            if (sample.Kind is not (AppSample.Traffic or AppSample.CoarseTraffic)) continue;
             step.AddTraffic(sample);
             total.AddTraffic(sample);
         }
@@ -128,7 +128,8 @@ internal sealed record AppMetrics(
 
         public void AddTraffic(AppSample sample)
         {
-            foreach (var (index, count) in sample.Values.Take(_row.Length).Index()) _row[index] += count;
+            var row = sample.Kind == AppSample.Traffic ? sample.Values : ServiceTraffic.FromCoarse(sample.Values);
+            foreach (var (index, count) in row.Take(_row.Length).Index()) _row[index] += count;
         }
 
         // An agent that restarts writes two lines for one minute.

@@ -1,8 +1,6 @@
 using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Health.Problems;
 
@@ -11,10 +9,6 @@ namespace ControlPlane.Health.Objects;
 /// <summary>Finds what is wrong with an app although none of its pods is failing right now.</summary>
 internal static class AppProblems
 {
-    // Both must be reached, so that neither one error of a quiet app nor the usual errors of a busy one count.
-    private const int ErrorsMin = 10;
-    private const int ErrorPercentMin = 5;
-
     private static readonly TimeSpan CrashAgeMax = TimeSpan.FromMinutes(10);
 
     // A first start, a restart and a restore each stop a database for a while.
@@ -31,26 +25,6 @@ internal static class AppProblems
             .Where(one => DatabaseMembers.MemberOf(one.Item.Metadata) is null)
             .Select(one => DatabaseProblems.Excuse(OfDatabase(one, cluster.Now), [one], cluster));
         return down.Concat(workloads.Select(one => OfCrash(one, cluster.Now)).OfType<ClusterProblem>());
-    }
-
-    public static IEnumerable<ClusterProblem> OfTraffic(ClusterSnapshot cluster, ServiceProblems services)
-    {
-        foreach (var item in cluster.Supporting)
-        {
-            if (item.View is not Service service || AppOf(item) is null) continue;
-            if (cluster.TrafficOf(item) is not { Errors: >= ErrorsMin } traffic) continue;
-            if (traffic.Errors * 100 < traffic.Requests * ErrorPercentMin) continue;
-            if (service.FollowsPods && services.IsStopped(service)) continue;
-
-            var reason = $"{traffic.Errors} of {traffic.Requests} requests failed in the last "
-                + $"{ServiceTraffic.Window.TotalMinutes} minutes.";
-            var command = LogsCommand(item, cluster.Now - ServiceTraffic.Window);
-            yield return new ClusterProblem(
-                item.Key, ProblemRank.ServicePartlyDown, "has a high error rate", reason, null, command, cluster.Now)
-            {
-                IsStartUnknown = true,
-            };
-        }
     }
 
     /// <summary>Names the app of each problem, and refers to the app's log, which outlasts a pod's.</summary>
@@ -77,11 +51,11 @@ internal static class AppProblems
         }
     }
 
-    private static string? AppOf(ClusterItem item) => item.Metadata.Labels?.GetValueOrDefault(AppLabels.App);
+    public static string? AppOf(ClusterItem item) => item.Metadata.Labels?.GetValueOrDefault(AppLabels.App);
 
     private static string? EngineOf(ClusterItem item) => item.Metadata.Labels?.GetValueOrDefault(AppLabels.Database);
 
-    private static string LogsCommand(ClusterItem item, DateTimeOffset since)
+    public static string LogsCommand(ClusterItem item, DateTimeOffset since)
     {
         var source = EngineOf(item) is { } engine ? $" {engine}" : "";
         var app = $"-n {item.Key.Namespace} -a {AppOf(item)}";

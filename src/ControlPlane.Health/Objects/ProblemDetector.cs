@@ -39,7 +39,7 @@ internal static class ProblemDetector
                 problem => problem.ConcernsAll || cluster.May(ViewerPermission.On("get", problem.About))),
             .. ofWorkloads,
             .. ofServices,
-            .. AppProblems.OfTraffic(cluster, services).ExceptBy(KeysOf(ofServices), one => one.About),
+            .. TrafficProblems.Of(cluster, services).ExceptBy(KeysOf(ofServices), one => one.About),
             .. ClaimProblems.Of(cluster),
             .. WebhookProblems.Of(cluster, services),
             .. PluginProblems.Of(cluster),

@@ -39,8 +39,8 @@ internal sealed class AppRecorder(TimeProvider time)
     private long _minute = AppSample.MinuteOf(time.GetUtcNow());
     private long _flushCount;
 
-    public void Count(ServedApp app, int status, TimeSpan? duration) =>
-        TrafficMeter.Add(EntryOf(app).Counts, status, duration);
+    public void Count(ServedApp app, int status, TimeSpan? duration, bool isAbandoned = false) =>
+        TrafficMeter.Add(EntryOf(app).Counts, status, duration, isAbandoned);
 
     /// <param name="text">Printable, and on one line.</param>
     public void Log(ServedApp app, string text, bool isFailure)

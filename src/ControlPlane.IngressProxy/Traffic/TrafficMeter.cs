@@ -9,8 +9,12 @@ internal sealed class TrafficMeter(TimeProvider time)
     // Each report is a replicated write.
     public static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(10);
 
+    /// <summary>The status of a request whose visitor left before the response, as in nginx.</summary>
+    public const int ClientClosed = 499;
+
     // The busiest Services are reported. Their rows must fit the 256 KiB of an object's annotations.
     private const int ServicesMax = 1000;
+    private const int ReportLengthMax = 224 * 1024;
 
     private readonly ConcurrentDictionary<string, long[]> _current = [];
     private readonly Queue<(long EndedAt, string Service, long[] Counts)> _past = [];
@@ -18,9 +22,9 @@ internal sealed class TrafficMeter(TimeProvider time)
     private string? _report;
     private bool _wasIdle;
 
-    /// <param name="duration">Null for an upgraded connection, whose lifetime is no latency.</param>
-    public void Record(string serviceUid, int status, TimeSpan? duration) =>
-        Add(_current.GetOrAdd(serviceUid, static _ => new long[ServiceTraffic.RowLength]), status, duration);
+    /// <param name="duration">Null if it is no latency, as for an upgraded connection or a canceled request.</param>
+    public void Record(string serviceUid, int status, TimeSpan? duration, bool isAbandoned = false) => Add(
+        _current.GetOrAdd(serviceUid, static _ => new long[ServiceTraffic.RowLength]), status, duration, isAbandoned);
 
     /// <summary>Returns a row's counts, and resets them. Thread-safe.</summary>
     public static long[] Drain(long[] counts)
@@ -31,15 +35,13 @@ internal sealed class TrafficMeter(TimeProvider time)
     }
 
     /// <summary>Counts a request in a row. Thread-safe.</summary>
-    public static void Add(long[] counts, int status, TimeSpan? duration)
+    public static void Add(long[] counts, int status, TimeSpan? duration, bool isAbandoned)
     {
         Interlocked.Increment(ref counts[ServiceTraffic.RequestsIndex]);
         if (status >= 500) Interlocked.Increment(ref counts[ServiceTraffic.ErrorsIndex]);
+        if (isAbandoned) Interlocked.Increment(ref counts[ServiceTraffic.AbandonedIndex]);
         if (duration is not { TotalMilliseconds: var milliseconds }) return;
-        var bounds = ServiceTraffic.BoundsMilliseconds;
-        var bucket = 0;
-        while (bucket < bounds.Length - 1 && milliseconds > bounds[bucket]) bucket++;
-        Interlocked.Increment(ref counts[ServiceTraffic.FirstBucketIndex + bucket]);
+        Interlocked.Increment(ref counts[ServiceTraffic.IndexOf(milliseconds)]);
     }
 
     /// <summary>Returns the Lease's annotation. It changes once per interval, and not at all while idle.</summary>
@@ -70,6 +72,7 @@ internal sealed class TrafficMeter(TimeProvider time)
         if (sums.Count == 0 && _wasIdle) return _report!;
         _wasIdle = sums.Count == 0;
         var busiest = sums.OrderByDescending(row => row.Value[ServiceTraffic.RequestsIndex]).Take(ServicesMax);
-        return _report = ServiceTraffic.Format(time.GetUtcNow(), busiest);
+        var report = ServiceTraffic.Format(time.GetUtcNow(), busiest);
+        return _report = report.Length > ReportLengthMax ? report[..report.LastIndexOf('\n', ReportLengthMax)] : report;
     }
 }

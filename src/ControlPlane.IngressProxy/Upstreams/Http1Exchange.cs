@@ -13,8 +13,9 @@ namespace ControlPlane.IngressProxy.Upstreams;
 
 /// <summary>One request to a pod over HTTP/1.1. The response is relayed while the body is still being sent.</summary>
 /// <param name="onSilent">See <see cref="SilenceWatch"/>.</param>
+/// <param name="onInputClosed">Called on another thread, if the client sends a FIN before the pod responds.</param>
 internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request, UpstreamConnection pod,
-    Func<bool> onSilent, TimeProvider time) : IDisposable
+    Func<bool> onSilent, Action<HttpContext, ProxiedRequest> onInputClosed, TimeProvider time) : IDisposable
 {
     private const int BufferSizeBytes = 32 * 1024, ChunkHeaderSizeBytes = 8;
 
@@ -137,10 +138,9 @@ internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request,
             if (hasBody && !await SendAsync(context.Request.Body, request.IsChunked)) return;
             _isRequestSent = true;
 
-            // A client that has left looks like one that has only closed its sending side. The pod decides.
             if (request.Upgrade is not null) return;
             _halfClose = request.InputClosed.UnsafeRegister(
-                static pod => ((UpstreamConnection)pod!).CloseOutput(), pod);
+                static exchange => ((Http1Exchange)exchange!).OnInputClosed(), this);
         }
         catch (Exception error) when (error is IOException or OperationCanceledException)
         {
@@ -148,6 +148,13 @@ internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request,
             _uploadError = error;
             await _stop.CancelAsync();
         }
+    }
+
+    // A client that has left looks like one that has only closed its sending side, so the pod may still respond.
+    private void OnInputClosed()
+    {
+        if (!HasResponse) onInputClosed(context, request);
+        pod.CloseOutput();
     }
 
     /// <returns>False if the pod closed the connection first.</returns>

@@ -60,6 +60,9 @@ internal sealed class Http2Forwarder : IDisposable
         // HTTP/2 cannot pass a half-close on, so it cancels the request.
         var error = await _services.GetRequiredService<IHttpForwarder>().SendAsync(
             context, $"http://{endpoint}", _client, Config, new Transformer(request), request.InputClosed);
+        var isGone = request.InputClosed.IsCancellationRequested || context.RequestAborted.IsCancellationRequested;
+        request.HasClientLeft = isGone && error != ForwarderError.None && !context.Response.HasStarted;
+        if (request.HasClientLeft) return null;
         if (error != ForwarderError.Request || context.Response.HasStarted) return null;
         context.Response.Clear();
         return context.GetForwarderErrorFeature()?.Exception;

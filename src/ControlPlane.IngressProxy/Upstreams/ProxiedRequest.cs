@@ -60,6 +60,18 @@ internal sealed class ProxiedRequest
     /// <summary>Why the proxy has failed the request, or null.</summary>
     public string? Failure { get; set; }
 
+    /// <summary>The timestamp of its arrival.</summary>
+    public long StartedAt { get; init; }
+
+    /// <summary>How long the client had waited for the response when it sent a FIN, or null.</summary>
+    public TimeSpan? InputClosedAfter { get; set; }
+
+    /// <summary>Whether the request has ended without a response because its client left.</summary>
+    public bool HasClientLeft { get; set; }
+
+    /// <summary>Whether it was counted before its end.</summary>
+    public bool IsRecorded { get; set; }
+
     /// <summary>Whether the request may be sent again after a pod may have received it.</summary>
     public bool CanBeReplayed { get; }
 

@@ -17,7 +17,8 @@ public sealed class AppMetricsTests
     {
         var lines = from minute in Enumerable.Range(LastMinute - 11_000, 11_010)
                     from node in (string[])["a", "b"]
-                    from text in (string[])[$"traffic {minute} 5 1 5", $"usage {minute} 6000 1000"]
+                    let kind = node == "a" ? "requests" : "traffic"
+                    from text in (string[])[$"{kind} {minute} 5 1 5", $"usage {minute} 6000 1000"]
                     select LineOf(text, node);
         var metrics = await AppMetrics.SumAsync(lines.ToAsyncEnumerable(), ChartPeriod.Of(period), End);
         Assert.Equal((count, End.AddMinutes(1)), (metrics.Points.Count, metrics.End));

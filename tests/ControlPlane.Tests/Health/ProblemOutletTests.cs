@@ -100,6 +100,12 @@ public sealed partial class ProblemOutletTests(ProblemOutletTests.Outlets outlet
             items, items.Add("CronJob", "ns/c", "spec: {schedule: '0 2 * * *'}"), "SchedulesHeld", "after a restore")),
         [nameof(AppProblems)] = new(Team, "controlplane app", items =>
             items.Add("StatefulSet", "ns/shop-postgres", "spec: {replicas: 1}", $"labels: {{{OfDatabase}}}")),
+        [nameof(TrafficProblems)] = new(Team, "60 of 60 requests failed", items =>
+        {
+            var service = items.Add("Service", "ns/shop", "spec: {}", "labels: {controlplane.dev/app: shop}");
+            items.Add("Lease", $"kube-system/{BuiltInIngress.Name}-a", "spec: {}",
+                $"annotations: {{{ServiceTraffic.Annotation}: \"{Now.ToUnixTimeSeconds()}\\n{service.Uid} 60 60\"}}");
+        }),
         [nameof(DatabaseProblems)] = new(Team, "There is no primary", items =>
         {
             foreach (var member in DatabaseMembers.All)

@@ -20,9 +20,9 @@ public sealed class AppRecorderTests
         recorder.Count(Shop, 200, TimeSpan.Zero);
         Assert.Empty(recorder.Flush());
         _time.Advance(TimeSpan.FromMinutes(1));
-        Assert.EndsWith(" ns shop .metrics traffic 7 1 0 1\n", recorder.Flush());
+        Assert.EndsWith(" ns shop .metrics requests 7 1 0 1\n", recorder.Flush());
         recorder.Count(Shop, 502, null);
-        Assert.EndsWith(" traffic 8 1 1\n", recorder.Flush(isLast: true));
+        Assert.EndsWith(" requests 8 1 1\n", recorder.Flush(isLast: true));
         Assert.Empty(recorder.Flush(isLast: true));
     }
 

@@ -19,7 +19,7 @@ public sealed class TrafficMeterTests
         for (var count = 0; count < 10; count++) slow.Record("shop", 502, TimeSpan.FromMilliseconds(900));
         slow.Record("shop", 101, null);
         slow.Record("shopping", 500, TimeSpan.FromHours(1));
-        Assert.Equal(new(101, 10, 1, 750), Read(fast.Report(), slow.Report()));
+        Assert.Equal(new(101, 10, 1, 848), Read(fast.Report(), slow.Report()));
         Assert.Null(Read());
     }
 
@@ -41,10 +41,29 @@ public sealed class TrafficMeterTests
         Assert.Equal(idle, meter.Report());
     }
 
+    [Fact]
+    public void A_percentile_is_within_a_fifth_or_a_millisecond_of_the_true_value()
+    {
+        for (var milliseconds = 0.5; milliseconds < 600_000; milliseconds *= 1.003)
+        {
+            var row = new long[ServiceTraffic.RowLength];
+            TrafficMeter.Add(row, 200, TimeSpan.FromMilliseconds(milliseconds), isAbandoned: false);
+            var error = Math.Abs(ServiceTraffic.OfRow(row).P95Milliseconds!.Value - milliseconds);
+            Assert.InRange(error, 0, Math.Max(1, milliseconds / 5));
+        }
+    }
+
+    [Fact]
+    public void A_row_with_the_coarse_buckets_keeps_its_latency()
+    {
+        var report = $"{_time.GetUtcNow().ToUnixTimeSeconds()}\nshop 9 2 0 0 0 0 0 0 0 0 0 9 0 0 0 0 0";
+        Assert.Equal(new(9, 2, 848, 848), Read(report));
+    }
+
     private ServiceTraffic? Read(params string[] reports) =>
         ServiceTraffic.Of("shop", reports.Select(LeaseOf), _time.GetUtcNow());
 
-    private static Lease LeaseOf(string report) => new()
+    internal static Lease LeaseOf(string report) => new()
     {
         Metadata = new()
         {

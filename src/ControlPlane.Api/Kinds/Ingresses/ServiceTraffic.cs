@@ -26,13 +26,49 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
     /// <summary>The positions in a row of counts. The histogram's buckets follow these two.</summary>
     public const int RequestsIndex = 0, ErrorsIndex = 1, FirstBucketIndex = 2;
 
+    /// <summary>A visitor who leaves after this time without a response has given up, rather than canceled.</summary>
+    public static readonly TimeSpan LongWait = TimeSpan.FromSeconds(2);
+
     public static readonly TimeSpan Window = TimeSpan.FromMinutes(5);
 
-    /// <summary>The upper bounds of the buckets. The last one also takes all slower requests.</summary>
+    /// <summary>
+    /// The upper bounds of the buckets: the powers of √2, up to 12 minutes. The last also takes all slower requests.
+    /// </summary>
     public static readonly ImmutableArray<int> BoundsMilliseconds =
-        [1, 2, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000, 60_000];
+        [.. Enumerable.Range(0, 40).Select(step => (int)Math.Round(Math.Pow(2, step / 2.0))).Distinct()];
 
-    public static int RowLength => FirstBucketIndex + BoundsMilliseconds.Length;
+    // The middles of the buckets in the rows that releases up to 0.7 have stored.
+    private static readonly int[] CoarseMilliseconds =
+        [1, 2, 4, 8, 18, 38, 75, 175, 375, 750, 1750, 3750, 7500, 20_000, 45_000];
+
+    /// <summary>The position of <see cref="Abandoned"/>, after the buckets.</summary>
+    public static int AbandonedIndex => FirstBucketIndex + BoundsMilliseconds.Length;
+
+    public static int RowLength => AbandonedIndex + 1;
+
+    /// <summary>The requests whose visitor left after a <see cref="LongWait"/>, without long polls.</summary>
+    public long Abandoned { get; init; }
+
+    /// <summary>Returns the position of a latency's bucket in a row.</summary>
+    public static int IndexOf(double milliseconds)
+    {
+        var bounds = BoundsMilliseconds;
+        var bucket = 0;
+        while (bucket < bounds.Length - 1 && milliseconds > bounds[bucket]) bucket++;
+        return FirstBucketIndex + bucket;
+    }
+
+    /// <summary>Converts a row that a release up to 0.7 has stored.</summary>
+    public static long[] FromCoarse(long[] coarse)
+    {
+        var row = new long[RowLength];
+        foreach (var (index, count) in coarse.Take(FirstBucketIndex + CoarseMilliseconds.Length).Index())
+        {
+            row[index < FirstBucketIndex ? index : IndexOf(CoarseMilliseconds[index - FirstBucketIndex])] += count;
+        }
+
+        return row;
+    }
 
     /// <summary>Returns the value of <see cref="Annotation"/>.</summary>
     public static string Format(DateTimeOffset now, IEnumerable<KeyValuePair<string, long[]>> rows) => string.Join(
@@ -53,18 +89,25 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
     /// <param name="row">Has <see cref="RowLength"/> counts.</param>
     public static ServiceTraffic OfRow(long[] row)
     {
-        var buckets = row[FirstBucketIndex..];
-        return new(row[RequestsIndex], row[ErrorsIndex], Quantile(buckets, 0.5), Quantile(buckets, 0.95));
+        var buckets = row[FirstBucketIndex..AbandonedIndex];
+        return new(row[RequestsIndex], row[ErrorsIndex], Quantile(buckets, 0.5), Quantile(buckets, 0.95))
+        {
+            Abandoned = row[AbandonedIndex],
+        };
     }
 
     public static ServiceTraffic? Of(JsonNode? json) => json.Number("requests") is not { } requests ? null
-        : new(requests, json.Number("errors") ?? 0, json.Number("medianMilliseconds"), json.Number("p95Milliseconds"));
+        : new(requests, json.Number("errors") ?? 0, json.Number("medianMilliseconds"), json.Number("p95Milliseconds"))
+        {
+            Abandoned = json.Number("abandoned") ?? 0,
+        };
 
     public JsonObject ToJson() => new()
     {
         ["windowSeconds"] = (long)Window.TotalSeconds,
         ["requests"] = Requests,
         ["errors"] = Errors,
+        ["abandoned"] = Abandoned,
         ["medianMilliseconds"] = MedianMilliseconds,
         ["p95Milliseconds"] = P95Milliseconds,
     };
@@ -78,6 +121,7 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
             ("Requests", string.Create(culture, $"{Requests} in {Window.TotalMinutes} min")),
             ("Errors", Errors == 0 ? "0" : string.Create(culture, $"{Errors} ({100.0 * Errors / Requests:0.#}%)")),
             ("Latency", P95Milliseconds is null ? "-" : $"{MedianMilliseconds} ms median, {P95Milliseconds} ms p95"),
+            ("Abandoned", Abandoned.ToString(culture)),
         ];
     }
 
@@ -96,7 +140,9 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
             {
                 var fields = line.Split(' ');
                 if (!sums.TryGetValue(fields[0], out var sum)) sums[fields[0]] = sum = new long[RowLength];
-                foreach (var (index, count) in fields.Skip(1).Take(RowLength).Index()) sum[index] += CountOf(count);
+                var row = Array.ConvertAll(fields[1..], CountOf);
+                if (row.Length < RowLength) row = FromCoarse(row);
+                for (var index = 0; index < RowLength; index++) sum[index] += row[index];
             }
         }
 
@@ -105,7 +151,7 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
 
     private static long CountOf(string text) => uint.TryParse(text, out var count) ? count : 0;
 
-    // Interpolates within the bucket, as Prometheus' histogram_quantile does.
+    // The harmonic mean of a bucket's bounds is within a fifth, or a millisecond, of each value in it.
     private static long? Quantile(long[] buckets, double share)
     {
         var rank = buckets.Sum() * share;
@@ -113,7 +159,8 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
         {
             if (rank > buckets[index]) continue;
             var lower = index == 0 ? 0 : BoundsMilliseconds[index - 1];
-            return (long)Math.Ceiling(lower + (BoundsMilliseconds[index] - lower) * rank / buckets[index]);
+            var upper = BoundsMilliseconds[index];
+            return Math.Max(lower + 1, (long)Math.Round(2.0 * lower * upper / (lower + upper)));
         }
 
         return null;
