@@ -107,7 +107,7 @@ internal sealed class IngressForwarder : IDisposable
         var routes = Routes;
         var match = routes.Match(authority.Host, request.Target);
         return match.Policies is null && match.Route is null or { Routing: null, Messages: null }
-            ? ForwardAsync(context, request, routes, match.Route)
+            ? ForwardAsync(context, request, routes, match.Route?.Choose(context.Request))
             : ApplyRulesAsync(context, request, routes, match, new(context, request, authority));
     }
 
@@ -116,7 +116,7 @@ internal sealed class IngressForwarder : IDisposable
     {
         if (await Rules.ApplyAsync(routes, match, context, request, url) is not { } response)
         {
-            await ForwardAsync(context, request, routes, match.Route);
+            await ForwardAsync(context, request, routes, match.Route?.Choose(context.Request));
             return;
         }
 

@@ -24,6 +24,8 @@ internal sealed class IngressStatuses
     private readonly IngressMemory _memory;
     private readonly HashSet<(string?, string)> _served;
     private readonly Dictionary<(string?, string Host, string? Path, bool IsExact), string> _pathOwners = [];
+    private readonly HashSet<RouteKey> _mainRoutes = [];
+    private readonly Dictionary<RouteKey, string> _canaries = [];
     private readonly List<LoadBalancerIngress> _addresses = [], _reportedAddresses = [];
     private readonly List<(string Reason, string Message)> _proxyProblems = [];
     private readonly Dictionary<(string?, string, bool), string?> _passwordProblems = [];
@@ -38,6 +40,9 @@ internal sealed class IngressStatuses
         foreach (var ingress in claims.Admitted)
         {
             foreach (var path in PathsOf(ingress)) _pathOwners.TryAdd(path, ingress.Metadata.Name);
+            var routes = RouteKey.AllOf(ingress).Select(route => route.Key);
+            if (!ingress.IsCanary) _mainRoutes.UnionWith(routes);
+            else foreach (var route in routes) _canaries.TryAdd(route, ingress.Metadata.Name);
         }
 
         if (world.Get<DaemonSet>(BuiltInIngress.Namespace, BuiltInIngress.Name) is not { } proxies) return;
@@ -224,6 +229,11 @@ internal sealed class IngressStatuses
                 + "use another host or path, or remove it there");
         }
 
+        foreach (var (route, _) in ingress.IsCanary ? RouteKey.AllOf(ingress) : [])
+        {
+            if (CanaryProblemOf(ingress, route) is { } unused) yield return ("UnusedCanary", unused);
+        }
+
         foreach (var backend in ingress.Backends.Distinct())
         {
             if (ProblemOf(@namespace, backend.Service) is { } problem) yield return ("InvalidBackend", problem);
@@ -236,6 +246,18 @@ internal sealed class IngressStatuses
             yield return ("MissingCertificate", $"Secret {name} is missing or has no tls.crt; create it with: "
                 + $"kubectl create secret tls {name} --cert FILE --key FILE");
         }
+    }
+
+    private string? CanaryProblemOf(IngressView canary, RouteKey route)
+    {
+        var name = route.Path is null ? "the default backend" : $"{route.Host}/{route.Path.TrimStart('/')}";
+        if (!_mainRoutes.Contains(route))
+        {
+            return $"{name} has no main Ingress in this namespace; give the canary the same host, path and pathType";
+        }
+
+        return _canaries[route] == canary.Metadata.Name ? null
+            : $"{name} has the older canary {_canaries[route]}; remove one of them";
     }
 
     private bool HasStandIns(IngressView ingress, string secret)

@@ -33,6 +33,7 @@ internal static class WarningReasons
         ["InvalidBackend"] = NotFullyServed with { What = "has an invalid backend" },
         ["InvalidPasswords"] = NotFullyServed with { What = "cannot check passwords" },
         ["HostConflict"] = NotFullyServed,
+        ["UnusedCanary"] = NotFullyServed,
 
         // cert-manager takes a while to create the Secret.
         ["MissingCertificate"] = new("has no certificate", ProblemRank.CertificateFailed, IngressAgeMax)

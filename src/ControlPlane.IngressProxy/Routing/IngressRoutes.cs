@@ -16,6 +16,7 @@ internal sealed class IngressRoutes
     private readonly Dictionary<(string?, string), Service> _services;
     private readonly ILookup<(string?, string?), EndpointSlice> _slices;
     private readonly HashSet<(string?, string?)> _protectedServices = [];
+    private readonly Dictionary<RouteKey, CanaryRoute> _canaries = [];
     private readonly IngressClaims _claims;
 
     public IngressRoutes(IngressClaims claims, IEnumerable<Service> services, IEnumerable<EndpointSlice> slices)
@@ -24,6 +25,7 @@ internal sealed class IngressRoutes
         _services = services.ToDictionary(service => (service.Metadata.Namespace, service.Metadata.Name));
         _slices = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
         foreach (var (name, owner) in claims.Owners) _hosts[name] = new(owner);
+        foreach (var ingress in claims.Admitted) AddCanaries(ingress);
         foreach (var ingress in claims.Admitted) AddRoutes(ingress);
 
         // The paths of an Ingress that is not served would otherwise fall to an open route.
@@ -77,11 +79,20 @@ internal sealed class IngressRoutes
         return host is not null && _claims.IsAvailableTo(host.Namespace, name) ? host : null;
     }
 
+    private void AddCanaries(IngressView ingress)
+    {
+        if (_claims.PolicyOf(ingress).Canary is not { } rule) return;
+        foreach (var (key, backend) in RouteKey.AllOf(ingress))
+        {
+            _canaries.TryAdd(key, new CanaryRoute(rule, backend, AddUpstream(key.Namespace, backend)));
+        }
+    }
+
     private void AddRoutes(IngressView ingress)
     {
         var @namespace = ingress.Metadata.Namespace;
         var policy = _claims.PolicyOf(ingress);
-        if (policy.IsCanary) return;
+        if (policy.Canary is not null) return;
         var routing = _claims.RoutingOf(ingress);
         var rules = (ingress.Spec.Rules ?? []).ToLookup(rule => rule.Host ?? "");
         var secrets = (from tls in ingress.Spec.Tls ?? []
@@ -99,10 +110,10 @@ internal sealed class IngressRoutes
         {
             var host = _hosts[name];
             host.Secrets.Add(secrets);
-            if (ingress.Spec.DefaultBackend is { } fallback) host.Default ??= RouteTo(fallback.Service);
+            if (ingress.Spec.DefaultBackend is { } rest) host.Default ??= SplitRouteTo(rest.Service, name, null);
             foreach (var path in rules[name].SelectMany(rule => rule.Http?.Paths ?? []))
             {
-                host.Add(path, RouteTo(path.Backend?.Service));
+                host.Add(path, SplitRouteTo(path.Backend?.Service, name, path));
             }
         }
 
@@ -115,6 +126,13 @@ internal sealed class IngressRoutes
 
         ProxyRoute RouteTo(IngressServiceBackend? backend) => new(@namespace, backend, AddUpstream(@namespace, backend),
             policy.RestrictsAccess ? policy : null, routing, policy.Messages);
+
+        ProxyRoute SplitRouteTo(IngressServiceBackend? backend, string host, IngressPath? path)
+        {
+            if (!_canaries.TryGetValue(RouteKey.Of(@namespace, host, path), out var canary)) return RouteTo(backend);
+            if (policy.ForwardAuth is not null) _protectedServices.Add((@namespace, canary.Backend?.Name));
+            return RouteTo(backend) with { Canary = canary };
+        }
     }
 
     private void Protect(IngressView ingress)

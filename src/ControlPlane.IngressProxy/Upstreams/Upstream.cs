@@ -16,6 +16,8 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
     /// <summary>Whether the endpoints expect HTTP/2 without TLS.</summary>
     public bool IsHttp2 => isHttp2;
 
+    public bool HasReadyEndpoints => ready.Length > 0;
+
     /// <summary>The UIDs of the ready endpoints' pods.</summary>
     public string[] ReadyPods { get; private init; } = [];
 

@@ -36,8 +36,7 @@ internal static class SwitchEffects
         Of("ingress-redirects", all => FindServed(all, one => IngressPolicy.Of(one, _ => true).Denials.Count > 0),
             "all requests get 403, because an annotation may restrict access", AnnotationProblem.DenialRemedy),
         Of(ClusterFeature.IngressNginx.Name, all => FindServed(all, HasMessageRules),
-            "the CORS, body size and header annotations start to apply, and a canary gets no requests",
-            "remove those that you do not want"),
+            "the CORS, body size and header annotations start to apply", "remove those that you do not want"),
         Of("nginx-https", all => FindServed(all, IsRedirectedToHttps),
             "HTTP is redirected to HTTPS, in a loop behind an untrusted balancer that ends TLS",
             $"set {IngressPolicy.Nginx}ssl-redirect to false where plain HTTP is needed"),
@@ -97,12 +96,11 @@ internal static class SwitchEffects
     private static List<IngressView> ServedIn(CheckedObjects all) => all.Settings.IsEnabled(ClusterFeature.Ingress)
         ? BuiltInIngress.Select(all.All<IngressView>(), all.All<IngressClassView>(), all.Settings) : [];
 
-    private static IEnumerable<string> FindServed(CheckedObjects all, Func<IngressView, bool> matches) =>
+    public static IEnumerable<string> FindServed(CheckedObjects all, Func<IngressView, bool> matches) =>
         ServedIn(all).Where(matches)
             .Select(one => CheckedObjects.NameOf(IngressView.Resource, one.Metadata.Namespace, one.Metadata.Name));
 
-    private static bool HasMessageRules(IngressView ingress) =>
-        IngressPolicy.Of(ingress) is { Messages: not null } or { IsCanary: true };
+    private static bool HasMessageRules(IngressView ingress) => IngressPolicy.Of(ingress).Messages is not null;
 
     private static bool IsRedirectedToHttps(IngressView ingress) =>
         ingress.ClassName == BuiltInIngress.NginxClassName && ingress.Spec.Tls is [_, ..]

@@ -60,8 +60,8 @@ public sealed class NginxManifestTests
         await using var stage = await StartAsync();
         var canary = IngressOf("a.test", "/admin", "canary=true canary-weight=5 allowlist-source-range=192.0.2.1");
         var warnings = stage.Route([canary]).PolicyOf(canary).Ineffective;
-        Assert.Equal(2, warnings.Count);
-        Assert.Contains("allowlist-source-range: a canary's access rules protect nothing", $"{warnings[1]}");
+        var warning = Assert.Single(warnings);
+        Assert.Contains("allowlist-source-range: a canary's access rules protect nothing", $"{warning}");
     }
 
     [Theory]

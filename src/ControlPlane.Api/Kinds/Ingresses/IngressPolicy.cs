@@ -64,8 +64,8 @@ internal sealed class IngressPolicy
     /// <summary>Null if there are none.</summary>
     public MessageRules? Messages { get; init; }
 
-    /// <summary>If true, the Ingress has neither routes nor rules.</summary>
-    public bool IsCanary { get; init; }
+    /// <summary>If set, the Ingress has no routes or other rules of its own.</summary>
+    public CanaryRule? Canary { get; init; }
 
     public bool RestrictsAccess => Denials.Count > 0 || Allowlist is not null || Denylist is not null
         || BasicAuth is not null || ForwardAuth is not null || MaintenancePage is not null;

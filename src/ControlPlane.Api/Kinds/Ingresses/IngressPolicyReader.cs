@@ -60,13 +60,34 @@ internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasL
     private IngressPolicy ReadCanary()
     {
         const string Unprotected = "a canary's access rules protect nothing; set it on the main Ingress";
-        _ineffective.Add(new(IngressPolicy.CanaryAnnotation, "requests are not split, so a canary gets none"));
+        var total = ReadNumber("canary-weight-total", 1, int.MaxValue) ?? 100;
+        var rule = new CanaryRule(ReadNumber("canary-weight", 0, total) ?? 0, total)
+        {
+            Header = Read("canary-by-header", Token().IsMatch, "a header's name", _ineffective),
+            HeaderValue = Read("canary-by-header-value") is { Length: > 0 } wanted ? wanted : null,
+            Cookie = Read("canary-by-cookie", Token().IsMatch, "a cookie's name", _ineffective),
+        };
+        if (rule.HeaderValue is null && Read("canary-by-header-pattern") is { Length: > 0 })
+        {
+            const string Reason = "patterns are not supported; use canary-by-header-value";
+            _ineffective.Add(new($"{IngressPolicy.Nginx}canary-by-header-pattern", Reason));
+            rule = rule with { Header = null };
+        }
+
         foreach (var (key, value) in _unread)
         {
             if (ForeignAnnotations.MayRestrict(key, value)) _ineffective.Add(new(key, Unprotected));
         }
 
-        return new() { IsCanary = true, Ineffective = _ineffective };
+        return new() { Canary = rule, Ineffective = _ineffective };
+    }
+
+    private int? ReadNumber(string name, int min, int max)
+    {
+        if (Read(name) is not { } text) return null;
+        if (int.TryParse(text, out var number) && number >= min && number <= max) return number;
+        _ineffective.Add(Invalid(name, text, $"a whole number from {min} to {max}"));
+        return null;
     }
 
     private static AnnotationProblem Invalid(string name, string value, string expected) =>
@@ -261,4 +282,7 @@ internal sealed partial class IngressPolicyReader(IngressView ingress, bool hasL
 
     [GeneratedRegex(@"^[A-Za-z0-9_-]{1,128}\z")]
     private static partial Regex Word();
+
+    [GeneratedRegex(@"^[A-Za-z0-9_.-]{1,128}\z")]
+    private static partial Regex Token();
 }

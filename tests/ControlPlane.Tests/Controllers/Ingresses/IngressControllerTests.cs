@@ -71,6 +71,23 @@ public sealed class IngressControllerTests
     }
 
     [Fact]
+    public void A_canary_without_a_main_Ingress_or_behind_an_older_one_is_reported()
+    {
+        Apply(IngressOf("blue", "web", age: 4, "shop.test"), CanaryOf("first", 3, "shop.test"),
+            CanaryOf("second", 2, "shop.test"), CanaryOf("stray", 1, "other.test"));
+        var unused = _events.Where(one => one.Reason == "UnusedCanary").Select(one => one.Message.Split(';')[0]);
+        Assert.Equal(["other.test/ has no main Ingress in this namespace", "shop.test/ has the older canary first"],
+            unused.Order(StringComparer.Ordinal));
+
+        static IngressView CanaryOf(string name, int age, string host)
+        {
+            var ingress = IngressOf("blue", name, age, host);
+            var annotations = Map(IngressPolicy.CanaryAnnotation, "true");
+            return ingress with { Metadata = ingress.Metadata with { Annotations = annotations } };
+        }
+    }
+
+    [Fact]
     public void Editing_an_older_Ingress_takes_a_host_only_after_its_owner_has_left()
     {
         Apply(IngressOf("red", "web", age: 2, "red.test"), IngressOf("blue", "web", age: 1, "blue.test"));

@@ -175,6 +175,16 @@ public sealed class UpgradeCheckTests
     }
 
     [Fact]
+    public async Task A_stored_canary_is_named()
+    {
+        StoreSettings(off: null);
+        Store($"{Class}Ingress ns/main {Rules}; "
+            + $"Ingress ns/next metadata: {{annotations: {{{Nginx}/canary: 'true'}}}}, {Rules}");
+        var finding = Assert.Single(await UpgradeCheck.RunAsync(_api, [], Stop));
+        Assert.StartsWith("the upgrade affects ingress ns/next: a canary gets the requests", finding.Problem);
+    }
+
+    [Fact]
     public async Task A_plugin_that_would_no_longer_start_is_named()
     {
         StoreSettings(off: null);
