@@ -74,7 +74,8 @@ internal static class AppReports
             Print(app.Terminal, false, status.Items("schedules"), "schedule", "state", "running", "last", "cron");
         }
 
-        if (survival is not null) app.Terminal.Out.WriteLines(["", survival.Line]);
+        if (survival is null || status.Text("health") == "stopped") return;
+        app.Terminal.Out.WriteLines(["", survival.Line]);
     }
 
     public static async Task ReleasesAsync(AppSession app, bool isJson, CancellationToken stop)

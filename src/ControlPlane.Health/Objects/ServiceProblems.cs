@@ -49,6 +49,10 @@ internal sealed class ServiceProblems(ClusterSnapshot cluster)
         IndexOf(service.Metadata.Namespace!).SelectedBy(service) is [_, ..] selected
         && selected.Select(pod => pod.Workload).All(one => one.IsFinished || one.Progress.Wanted == 0);
 
+    /// <param name="service">Must have a selector.</param>
+    public IEnumerable<WorkItem> WorkloadsOf(Service service) =>
+        IndexOf(service.Metadata.Namespace!).SelectedBy(service).Select(pod => pod.Workload);
+
     /// <param name="ofWorkloads">The problems of workloads, which can explain those of their Services.</param>
     public IEnumerable<ClusterProblem> Find(IReadOnlyList<ClusterProblem> ofWorkloads)
     {

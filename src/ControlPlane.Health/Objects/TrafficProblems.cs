@@ -1,5 +1,7 @@
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Health.Problems;
 
 namespace ControlPlane.Health.Objects;
@@ -17,20 +19,58 @@ internal static class TrafficProblems
 
     public static IEnumerable<ClusterProblem> Of(ClusterSnapshot cluster, ServiceProblems services)
     {
+        HashSet<(string?, string?)>? inMaintenance = null;
         foreach (var item in cluster.Supporting)
         {
-            if (item.View is not Service service || AppProblems.AppOf(item) is null) continue;
-            if (cluster.TrafficOf(item) is not { } traffic) continue;
+            if (item.View is not Service service || cluster.TrafficOf(item) is not { } traffic) continue;
             if (traffic is { Errors: < RequestsMin, Abandoned: < RequestsMin }) continue;
-            if (service.FollowsPods && services.IsStopped(service)) continue;
-            if (SymptomOf(traffic) is not var (what, reason)) continue;
-
-            var command = AppProblems.LogsCommand(item, cluster.Now - ServiceTraffic.Window);
-            yield return new(item.Key, ProblemRank.ServicePartlyDown, what, reason, null, command, cluster.Now)
+            if (service.FollowsPods && services.IsStopped(service))
             {
-                IsStartUnknown = true,
-            };
+                inMaintenance ??= FindInMaintenance(cluster);
+                if (traffic.Errors < RequestsMin || inMaintenance.Contains((item.Key.Namespace, item.Key.Name)))
+                {
+                    continue;
+                }
+
+                var cause = $"It has no pods, and {traffic.Errors} requests failed {InWindow}.";
+                var start = StartCommand(item, services.WorkloadsOf(service).First());
+                yield return ProblemOf(item, ProblemRank.ServiceDown, "is stopped, but has visitors", cause, start);
+            }
+            else if (SymptomOf(traffic) is var (what, reason))
+            {
+                yield return ProblemOf(item, ProblemRank.ServicePartlyDown, what, reason, LogsCommand(item, cluster));
+            }
         }
+
+        ClusterProblem ProblemOf(ClusterItem item, ProblemRank rank, string what, string reason, string command) =>
+            new(item.Key, rank, what, reason, null, command, cluster.Now) { IsStartUnknown = true };
+    }
+
+    // The errors from before the maintenance stay in the window, although visitors now get the page.
+    private static HashSet<(string?, string?)> FindInMaintenance(ClusterSnapshot cluster) =>
+    [
+        .. from ingress in cluster.Supporting.Select(item => item.View).OfType<IngressView>()
+           from backend in ingress.Backends
+           group ingress by (ingress.Metadata.Namespace, backend.Service?.Name) into ofService
+           where ofService.All(one => IngressPolicy.Of(one).MaintenancePage is not null)
+           select ofService.Key,
+    ];
+
+    private static string StartCommand(ClusterItem service, WorkItem workload)
+    {
+        if (AppProblems.AppOf(service) is { } app) return NextSteps.Own(service.Key, $"app scale web=1 -a {app}");
+        var key = workload.Item.Key;
+        return workload.Item.View is Deployment or StatefulSet
+            ? NextSteps.Kubectl(key, $"scale {key.Resource.Singular}/{key.Name} --replicas 1")
+            : NextSteps.Describe(key);
+    }
+
+    private static string LogsCommand(ClusterItem service, ClusterSnapshot cluster)
+    {
+        var since = cluster.Now - ServiceTraffic.Window;
+        if (AppProblems.AppOf(service) is not null) return AppProblems.LogsCommand(service, since);
+        return service.View is Service { FollowsPods: true }
+            ? NextSteps.Kubectl(service.Key, $"logs service/{service.Key.Name}") : NextSteps.Describe(service.Key);
     }
 
     private static (string What, string Reason)? SymptomOf(ServiceTraffic traffic)

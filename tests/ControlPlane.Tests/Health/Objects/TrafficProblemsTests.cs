@@ -27,6 +27,38 @@ public sealed class TrafficProblemsTests
         Assert.All(health.Problems, problem => Assert.Equal("is slow", problem.What));
     }
 
+    [Theory]
+    [InlineData(1, "has a high error rate", "kubectl -n ns logs service/shop")]
+    [InlineData(0, "is stopped, but has visitors", "kubectl -n ns scale deployment/shop-web --replicas 1")]
+    public void A_site_from_a_manifest_is_judged_too(int replicas, string what, string command)
+    {
+        Visit(AddSite(replicas, "labels: {}"), requests: 60, errors: 60);
+        var problem = Assert.Single(Cluster.Problems);
+        Assert.Equal(("shop", what, command), (problem.About.Name, problem.What, problem.Command));
+    }
+
+    [Theory]
+    [InlineData(0, "", null)]
+    [InlineData(30, "", "controlplane app scale web=1 -a shop -n ns")]
+    [InlineData(30, $"{IngressPolicy.MaintenanceAnnotation}: later", null)]
+    public void A_stopped_app_is_a_problem_while_it_has_visitors_and_no_maintenance_page(
+        int visitors, string annotations, string? command)
+    {
+        Visit(AddSite(replicas: 0, OfShop), visitors, errors: visitors);
+        _items.Add("Ingress", "ns/shop", "spec: {defaultBackend: {service: {name: shop}}}",
+            $"annotations: {{{annotations}}}");
+        var health = AppHealth.Of(Cluster, "ns", "shop");
+        Assert.Equal(("stopped", command), (health.State, health.Problems.SingleOrDefault()?.Command));
+    }
+
+    private ResourceObject AddSite(int replicas, string labels)
+    {
+        var spec = $"spec: {{replicas: {replicas}, template: {{metadata: {{labels: {{run: web}}}}}}}}";
+        var status = $"status: {{readyReplicas: {replicas}, updatedReplicas: {replicas}}}";
+        _items.Add("Deployment", "ns/shop-web", $"{spec}, {status}", labels);
+        return _items.Add("Service", "ns/shop", "spec: {selector: {run: web}}", labels);
+    }
+
     private void Visit(ResourceObject service, int requests, int errors, int abandoned = 0)
     {
         var row = new long[ServiceTraffic.RowLength];
