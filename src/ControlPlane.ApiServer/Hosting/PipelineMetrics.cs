@@ -1,10 +1,13 @@
+using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Telemetry;
 
 namespace ControlPlane.ApiServer.Hosting;
 
-/// <summary>The metrics of the store, the streams and the audit log.</summary>
+/// <summary>The metrics of the store, the streams, the ingress and the audit log.</summary>
 internal static class PipelineMetrics
 {
     public static void AddPipeline(this MetricsPage page, ApiPipeline pipeline)
@@ -16,9 +19,21 @@ internal static class PipelineMetrics
         page.Add("controlplane_streams", "Open streams, except those of agents.", () => pipeline.Streams.Count);
         page.Add("controlplane_streams_limit", "The most that the memory allows.", () => pipeline.Streams.CountMax);
         if (pipeline.Context.Shares.IsEnabled) page.AddShares(pipeline.Context.Shares);
+        page.AddIngressOnLeader(pipeline);
         if (pipeline.Audit is not { } audit) return;
         page.Add("apiserver_audit_event_total", "Audit events.", () => audit.EventCount, isCounter: true);
         page.Add("apiserver_audit_error_total", "Lost audit events.", () => audit.ErrorCount, isCounter: true);
+    }
+
+    // Only on the leader, so that a sum over all servers counts each request once.
+    private static void AddIngressOnLeader(this MetricsPage page, ApiPipeline pipeline)
+    {
+        var context = pipeline.Context;
+        page.AddIngress(() => context.Store.Leadership.IsLeader ? All<Lease>(BuiltInIngress.Namespace) : [],
+            () => All<Service>(null), context.Time);
+
+        IEnumerable<T> All<T>(string? @namespace) where T : class, IResource<T> =>
+            context.Values.All<T>(context.Store.Latest, @namespace).Select(one => one.Object);
     }
 
     private static void AddShares(this MetricsPage page, StoreShares shares)
