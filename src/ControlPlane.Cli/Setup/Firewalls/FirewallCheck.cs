@@ -38,7 +38,7 @@ internal sealed record FirewallCheck(IPAddress Address, string Link, IPAddress? 
             if (BlockerOf(tables, packet) is not { } blocker) continue;
             var remedy = isPublic ? $"allow it, with ufw by `ufw allow {port}/{protocol}`"
                 : $"allow it for all hosts, with ufw by `ufw allow from {Hosts()} to any port {port} proto {protocol}`";
-            if (IsFirewalld(blocker)) remedy = $"allow it by {Firewalld($"--add-port {port}/{protocol}")}";
+            if (blocker.Table.IsFirewalld) remedy = $"allow it by {Firewalld($"--add-port {port}/{protocol}")}";
             yield return new(DoctorCheck.Ports, IsError: !isPublic && !IsAlone,
                 $"{protocol.ToUpperInvariant()} port {port}, for {purpose}, is blocked by {blocker}", remedy);
         }
@@ -49,12 +49,12 @@ internal sealed record FirewallCheck(IPAddress Address, string Link, IPAddress? 
         var local = ApiAddresses.Address(Ipv4Range.AddressOf(pods.First + 2))!;
         var remote = ApiAddresses.Address(Ipv4Range.AddressOf(pods.First + 3))!;
         var outbound = new Packet("forward", "tcp", 8080, local, remote, PodLink, Tunnel) { IsFromOrToPod = true };
-        var trust = $"accept it by {Firewalld($"--zone trusted --add-source {pods}")}";
         var inbound = outbound with { Source = remote, Destination = local, In = Tunnel, Out = PodLink };
         if (BlockerOf(tables, outbound, inbound) is { } forwarding)
         {
             yield return new(DoctorCheck.Network, true, $"traffic between pods is blocked by {forwarding}",
-                IsFirewalld(forwarding) ? trust : $"accept forwarded traffic from and to {pods} before it, with ufw "
+                forwarding.Table.IsFirewalld ? $"accept it by {FirewalldForwarding(pods)}"
+                    : $"accept forwarded traffic from and to {pods} before it, with ufw "
                     + $"by `ufw route allow from {pods}` and `ufw route allow to {pods}`");
         }
 
@@ -66,16 +66,35 @@ internal sealed record FirewallCheck(IPAddress Address, string Link, IPAddress? 
         if (BlockerOf(tables, query) is { } input)
         {
             yield return new(DoctorCheck.Network, true, $"pods' DNS queries to this host are blocked by {input}",
-                IsFirewalld(input) ? trust
-                    : $"accept input from {pods} before it, with ufw by `ufw allow from {pods}`");
+                $"accept what a Service leads to this host before it, with iptables by `{InputCommand(input, pods)}`, "
+                    + $"or with nftables by the rule `ip saddr {pods} ct status dnat accept`");
         }
     }
 
-    private static bool IsFirewalld(string blocker) => blocker.EndsWith(" firewalld)", StringComparison.Ordinal);
+    // Only translated connections and replies, so that the host's own ports stay closed to pods.
+    private static string InputCommand(FirewallBlocker blocker, Ipv4Range pods)
+    {
+        var binary = blocker.Table.IsLegacy ? "iptables-legacy" : "iptables";
+        return $"{binary} -I INPUT -s {pods} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j ACCEPT";
+    }
 
-    private static string? BlockerOf(IReadOnlyList<FirewallTable> tables, params Packet[] packets) =>
+    // The zone ANY excludes the host itself. The zone `trusted` would open all its ports to pods.
+    private static string FirewalldForwarding(Ipv4Range pods)
+    {
+        string[] changes =
+        [
+            "--new-policy pods",
+            "--policy pods --add-ingress-zone ANY",
+            "--policy pods --add-egress-zone ANY",
+            $"--policy pods --add-rich-rule 'rule family=ipv4 source address={pods} accept' "
+                + $"--add-rich-rule 'rule family=ipv4 destination address={pods} accept'",
+        ];
+        return Firewalld(string.Join("; firewall-cmd --permanent ", changes));
+    }
+
+    private static FirewallBlocker? BlockerOf(IReadOnlyList<FirewallTable> tables, params Packet[] packets) =>
         packets.SelectMany(packet => tables.Select(table => table.FindBlocker(packet)))
-            .OfType<string>().FirstOrDefault();
+            .OfType<FirewallBlocker>().FirstOrDefault();
 
     // The tunnel has no authentication, so never suggest a public network, which has other tenants' hosts.
     private string Hosts()

@@ -44,6 +44,12 @@ internal sealed class FirewallChain
     public List<FirewallRule> Rules { get; } = [];
 }
 
+/// <param name="Cause">The rule or the policy that drops a packet, for messages.</param>
+internal sealed record FirewallBlocker(FirewallTable Table, string Cause)
+{
+    public override string ToString() => $"{Cause} ({Table.Name})";
+}
+
 /// <summary>One table of iptables or nftables, which predicts what happens to a packet. Pure.</summary>
 /// <param name="name">For messages, such as <c>nft table inet filter</c>.</param>
 /// <param name="isOpenedByAgent">Whether the agent appends rules for pods if the policy is DROP (ADR 48).</param>
@@ -52,22 +58,28 @@ internal sealed class FirewallTable(string name, bool isOpenedByAgent)
     // The kernel's limit for nftables. It also rejects loops.
     private const int DepthMax = 16;
 
+    public string Name => name;
+
+    public bool IsLegacy { get; init; }
+
+    public bool IsFirewalld { get; init; }
+
     public bool IsOpenedByAgent => isOpenedByAgent;
 
     public Dictionary<string, FirewallChain> Chains { get; } = [];
 
     /// <summary>
-    /// Describes the rule or policy that certainly drops a packet. Returns null if it is accepted, or if a rule that
+    /// Returns the rule or policy that certainly drops a packet. Returns null if it is accepted, or if a rule that
     /// is not understood might accept it.
     /// </summary>
-    public string? FindBlocker(Packet packet)
+    public FirewallBlocker? FindBlocker(Packet packet)
     {
         foreach (var (chainName, chain) in Chains.Where(one => one.Value.Hook == packet.Hook))
         {
             var rule = FindDeciding(chain, packet, depth: 0);
-            if (rule?.Verdict == Verdict.Drop) return $"the rule `{rule.Text}` ({name})";
+            if (rule?.Verdict == Verdict.Drop) return new(this, $"the rule `{rule.Text}`");
             var isOpened = isOpenedByAgent && packet.IsFromOrToPod;
-            if (rule is null && chain.DropsByPolicy && !isOpened) return $"the policy of chain {chainName} ({name})";
+            if (rule is null && chain.DropsByPolicy && !isOpened) return new(this, $"the policy of chain {chainName}");
         }
 
         return null;

@@ -11,7 +11,10 @@ internal static partial class IptablesParser
 
     public static FirewallTable Parse(string text, bool isLegacy)
     {
-        var table = new FirewallTable(isLegacy ? "iptables-legacy" : "iptables", isOpenedByAgent: !isLegacy);
+        var table = new FirewallTable(isLegacy ? "iptables-legacy" : "iptables", isOpenedByAgent: !isLegacy)
+        {
+            IsLegacy = isLegacy,
+        };
         foreach (var line in text.Split('\n'))
         {
             string[] words = [.. Word().Matches(line).Select(word => word.Value)];

@@ -19,7 +19,7 @@ internal static partial class NftablesParser
                 case ["table", var family, var name, ..]:
                     var isWanted = family is "ip" or "inet"
                         && !name.StartsWith("controlplane-", StringComparison.Ordinal);
-                    table = isWanted ? new($"nft table {family} {name}", family == "ip" && name == "filter") : null;
+                    table = isWanted ? NewTable(family, name) : null;
                     if (table is not null) tables.Add(table);
                     break;
                 case ["chain", var name, ..] when table is not null:
@@ -40,6 +40,9 @@ internal static partial class NftablesParser
 
         return tables;
     }
+
+    private static FirewallTable NewTable(string family, string name) =>
+        new($"nft table {family} {name}", family == "ip" && name == "filter") { IsFirewalld = name == "firewalld" };
 
     private static FirewallRule ParseRule(string line, string[] words)
     {
@@ -95,7 +98,7 @@ internal static partial class NftablesParser
         ("ip", "daddr") => PacketField.Destination,
         ("iif" or "iifname", _) => PacketField.In,
         ("oif" or "oifname", _) => PacketField.Out,
-        // A new connection to the host has no status, such as dnat, either.
+        // The only status that a new connection can have is dnat, which iptables treats as a state.
         ("ct", "state" or "status") => PacketField.State,
         _ => PacketField.Unknown,
     };

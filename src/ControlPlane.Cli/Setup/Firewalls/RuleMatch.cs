@@ -38,8 +38,7 @@ internal sealed record RuleMatch(PacketField Field, bool IsNegated, params IRead
             PacketField.Destination => IsInNetwork(packet.Destination, value),
             PacketField.In => IsLink(packet.In, value),
             PacketField.Out => IsLink(packet.Out, value),
-            PacketField.State =>
-                value.Equals("new", StringComparison.OrdinalIgnoreCase) || (value == "DNAT" && packet.IsTranslated),
+            PacketField.State => value is "new" or "NEW" || (value is "dnat" or "DNAT" && packet.IsTranslated),
             PacketField.DestinationType =>
                 value.Equals(packet.Hook == "input" ? "local" : "unicast", StringComparison.OrdinalIgnoreCase),
             _ => null,

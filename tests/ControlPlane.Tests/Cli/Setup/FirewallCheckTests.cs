@@ -130,7 +130,6 @@ public sealed class FirewallCheckTests
             $"UDP port 4789, for pod traffic, is blocked by {rule}",
             $"TCP port 7000, for replication, is blocked by {rule}",
             "traffic between pods is blocked by the policy of chain filter_FORWARD (nft table inet firewalld)",
-            $"pods' DNS queries to this host are blocked by {rule}",
         ], Run(Server, NftablesParser.Parse(Zones)).Select(finding => finding.Problem));
     }
 
@@ -147,12 +146,62 @@ public sealed class FirewallCheckTests
     }
 
     [Fact]
-    public void Users_of_firewalld_get_its_commands()
+    public void Users_of_firewalld_get_its_commands_which_open_only_forwarding_to_pods()
     {
-        const string trust = "--zone trusted --add-source 10.244.0.0/16";
-        string[] changes = ["--add-port 4789/udp", "--add-port 7000/tcp", trust, trust];
+        const string next = "; firewall-cmd --permanent --policy pods ";
+        const string policy = $"--new-policy pods{next}--add-ingress-zone ANY{next}--add-egress-zone ANY{next}"
+            + "--add-rich-rule 'rule family=ipv4 source address=10.244.0.0/16 accept' "
+            + "--add-rich-rule 'rule family=ipv4 destination address=10.244.0.0/16 accept'";
+        string[] changes = ["--add-port 4789/udp", "--add-port 7000/tcp", policy];
         Assert.Equal(changes.Select(change => $"firewall-cmd --permanent {change} && firewall-cmd --reload"),
             Run(Server, NftablesParser.Parse(Zones)).Select(finding => finding.Remedy.Split('`')[1]));
+    }
+
+    [Fact]
+    public void Firewalld_passes_with_the_advised_policy()
+    {
+        // Shortened from the table of firewalld 1.3.
+        var tables = NftablesParser.Parse("""
+            table inet firewalld {
+                chain filter_INPUT {
+                    type filter hook input priority filter + 10; policy accept;
+                    ct status dnat accept
+                    reject with icmpx admin-prohibited
+                }
+                chain filter_FORWARD {
+                    type filter hook forward priority filter + 10; policy accept;
+                    ct status dnat accept
+                    goto filter_FWD_public
+                }
+                chain filter_FWD_public {
+                    jump filter_FWD_policy_pods_allow
+                    reject with icmpx admin-prohibited
+                }
+                chain filter_FWD_policy_pods_allow {
+                    ip saddr 10.244.0.0/16 accept
+                    ip daddr 10.244.0.0/16 accept
+                }
+            }
+            """);
+        Assert.Empty(Server.OfPods(tables, ClusterRanges.Default.Pods[0]));
+        Assert.Single(Server.OfPods(tables, Ipv4Range.TryParse("172.21.0.0/16")!.Value));
+    }
+
+    [Theory]
+    [InlineData(true, "iptables-legacy")]
+    [InlineData(false, "iptables")]
+    public void The_advised_rule_admits_DNS_and_no_other_port_of_the_host(bool isLegacy, string binary)
+    {
+        const string dropAll = "-A INPUT -j DROP";
+        var findings = Run(Server, [IptablesParser.Parse(Ufw + Open + dropAll, isLegacy)]);
+        var command = Assert.Single(findings, finding => finding.Problem.Contains("DNS")).Remedy.Split('`')[1];
+        Assert.StartsWith($"{binary} -I INPUT ", command);
+
+        var rule = command.Replace($"{binary} -I", "-A");
+        var table = IptablesParser.Parse($"{Ufw}{Open}{rule}\n{dropAll}", isLegacy);
+        Assert.DoesNotContain(Run(Server, [table]), finding => finding.Problem.Contains("DNS"));
+        var toDaemon = new Packet("input", "tcp", 5432, IPAddress.Parse("10.244.0.2"), Server.Address, "cp0");
+        Assert.NotNull(table.FindBlocker(toDaemon));
     }
 
     [Fact]
