@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.WebSockets;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
@@ -21,6 +22,7 @@ internal static class ApiSockets
             }));
         var socket = new ClientWebSocket();
         socket.Options.KeepAliveInterval = TimeSpan.FromSeconds(15);
+        socket.Options.CollectHttpResponseDetails = true;
         configure(socket.Options);
         if (config.BearerToken?.Invoke() is { Length: > 0 } token)
         {
@@ -40,6 +42,12 @@ internal static class ApiSockets
             socket.Dispose();
             throw new WebSocketException($"{address.GetLeftPart(UriPartial.Path)} did not respond; check the server");
         }
+        catch (WebSocketException failure) when (socket.HttpStatusCode == HttpStatusCode.Forbidden)
+        {
+            socket.Dispose();
+            var denial = new HttpRequestException(failure.Message, null, HttpStatusCode.Forbidden);
+            throw new WebSocketException(failure.WebSocketErrorCode, failure.Message, denial);
+        }
         catch (WebSocketException failure) when (failure.InnerException is not null)
         {
             // Its own message is only "Unable to connect to the remote server".
@@ -57,7 +65,7 @@ internal static class ApiSockets
 
     /// <summary>Returns whether the server has rejected the connection for lack of a permission.</summary>
     public static bool IsDenied(WebSocketException failure) =>
-        failure.Message.Contains("'403'", StringComparison.Ordinal);
+        failure.InnerException is HttpRequestException { StatusCode: HttpStatusCode.Forbidden };
 
     private static ValueTask<Stream> DialAsync(
         SocketsHttpConnectionContext context, CancellationToken cancellationToken) =>

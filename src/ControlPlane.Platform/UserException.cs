@@ -15,4 +15,7 @@ internal sealed class UserException(string message, params IReadOnlyList<string>
     public string Summary { get; } = message;
 
     public IReadOnlyList<string> Details { get; } = details;
+
+    /// <summary>The failure that the message words, for a caller that decides by it.</summary>
+    public Exception? Cause { get; init; }
 }

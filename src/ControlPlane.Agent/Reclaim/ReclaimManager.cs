@@ -192,7 +192,7 @@ internal sealed class ReclaimManager(PodRunner runner, IHostRuntime runtime, Usa
             Withdraw();
             logger.LogWarning("evicting {Pod} from revocable capacity: {Cause}", actor.Description, cause);
             var eviction = BorrowerVictims.EvictionOf(victim, PodInput.Stop.Revocation(cause));
-            runner.Evict(actor, eviction.Cause, eviction.EvictionMessage);
+            runner.Evict(actor, eviction);
 
             // Do not wait for a pod worker, all of which may be busy.
             foreach (var cgroup in CgroupsOf(actor)) cgroup.KillAndReleaseMemory();

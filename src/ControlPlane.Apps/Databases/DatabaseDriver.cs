@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Rules;
 using ControlPlane.Apps.Following;
 using ControlPlane.Apps.Locking;
@@ -27,7 +28,7 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
     private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(15);
 
     private readonly HashSet<string> _printed = [];
-    private (string? Reason, TimeSpan Since) _wait = (null, TimeProvider.System.GetUptime());
+    private (string? Reason, TimeSpan Since, bool IsCopy) _wait = (null, TimeProvider.System.GetUptime(), false);
 
     private AppStore Store => context.Store;
 
@@ -238,7 +239,9 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
             }
 
             if (own is not null) PrintNotes(engine, own);
-            if (await PauseAsync(engine, own is null ? "the controller" : own.WaitingFor)) continue;
+            var pause = own is null
+                ? PauseAsync(engine, "the controller") : PauseAsync(engine, own.WaitingFor, key.Name);
+            if (await pause) continue;
             throw new UserException($"{engine} failed: {TimeoutMessage()}", "The cluster continues; see `controlplane "
                 + $"get databaseservers -n {Store.Namespace}`.");
         }
@@ -260,7 +263,7 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
             await held.KeepDuringAsync(running, stop);
             outcome = await running;
             PrintNotes(engine, outcome.Operation);
-            if (!outcome.IsWaiting || await PauseAsync(engine, outcome.Operation.WaitingFor)) continue;
+            if (!outcome.IsWaiting || await PauseAsync(engine, outcome.Operation.WaitingFor, database.Name)) continue;
             outcome = DatabaseRunner.Abort(outcome.Operation, $"{engine} failed: {TimeoutMessage()}");
         }
 
@@ -282,20 +285,35 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
         }
     }
 
+    /// <param name="name">The database, if the wait is one of the caller's own operation.</param>
     /// <returns>False once one wait has exceeded the timeout. The copy of a volume has none.</returns>
-    private async Task<bool> PauseAsync(string engine, string? reason)
+    private async Task<bool> PauseAsync(string engine, string? reason, string? name = null)
     {
         var now = TimeProvider.System.GetUptime();
-        if (reason != _wait.Reason) _wait = (reason, now);
-        var isCopy = reason?.StartsWith("volumerestore/", StringComparison.Ordinal) == true;
-        if (reason is not null && (isCopy || now - _wait.Since > QuietPeriod) && _printed.Add(reason))
+        if (reason != _wait.Reason) _wait = (reason, now, name is not null && await IsCopyingAsync(name));
+        if (reason is not null && (_wait.IsCopy || now - _wait.Since > QuietPeriod) && _printed.Add(reason))
         {
             context.Error.WriteLine($"{engine}: waiting for {reason}");
         }
 
         await held.KeepAsync(stop);
         await Task.Delay(ProcessFollower.PollInterval * 2, TimeProvider.System, stop);
-        return isCopy || now - _wait.Since < context.Timeout;
+        return _wait.IsCopy || now - _wait.Since < context.Timeout;
+    }
+
+    /// <summary>Whether a backup is being copied to a claim of the database. False if the caller may not see.</summary>
+    private async Task<bool> IsCopyingAsync(string name)
+    {
+        try
+        {
+            var restores = await Store.Client.ListAsync<VolumeRestore>(new ListQuery(Store.Namespace), stop);
+            return restores.Exists(restore => restore.Status.CompletionTime is null
+                && DatabaseClaimName.Parse(restore.Spec.Claim)?.Server == name);
+        }
+        catch (ApiException denied) when (denied.Status.Code == 403)
+        {
+            return false;
+        }
     }
 
     private string TimeoutMessage() =>
@@ -303,11 +321,7 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
 
     private void PrintNotes(string engine, DatabaseOperation operation)
     {
-        foreach (var note in operation.Notes.Where(_printed.Add))
-        {
-            if (note.StartsWith("warning: ", StringComparison.Ordinal)) context.Error.WriteLine(note);
-            else context.Out.WriteLine($"{engine}: {note}");
-        }
+        foreach (var note in operation.Notes.Where(_printed.Add)) context.Out.WriteLine($"{engine}: {note}");
     }
 
     private void Report(DatabaseObjects database, DatabaseOperation result)

@@ -16,8 +16,6 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
 
     private static readonly TimeSpan ReportTime = TimeSpan.FromSeconds(3);
 
-    private const string DeniedRemedy = "It needs the permission to create pods/exec";
-
     // The channels of v5.channel.k8s.io.
     private const byte Input = 0, Output = 1, Error = 2, Status = 3, Resize = 4, Close = 255;
 
@@ -72,7 +70,7 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
 
     /// <summary>Whether <see cref="ExecAsync"/> has failed because the user may not run commands.</summary>
     public static bool IsDenial(UserException failure) =>
-        failure.Message.EndsWith(DeniedRemedy, StringComparison.Ordinal);
+        failure.Cause is WebSocketException lost && ApiSockets.IsDenied(lost);
 
     /// <summary>Runs a command in a running pod, and returns its exit code. An empty one attaches.</summary>
     public async Task<int> ExecAsync(ResourceKey key, string container, string[] command, Func<Stream> openInput,
@@ -91,9 +89,12 @@ internal sealed class OneOffPod(Cluster cluster, AppStore store, Terminal termin
         catch (WebSocketException lost)
         {
             var remedy = ApiSockets.IsDenied(lost)
-                ? DeniedRemedy
+                ? "It needs the permission to create pods/exec"
                 : "The pod, its node or a server may have stopped; try again";
-            throw new UserException($"the connection to pod/{key.Name} failed: {lost.Message} {remedy}");
+            throw new UserException($"the connection to pod/{key.Name} failed: {lost.Message} {remedy}")
+            {
+                Cause = lost,
+            };
         }
     }
 

@@ -121,9 +121,9 @@ internal static class LogsCommand
         {
             await printer.PrintAsync(search, follows, cancellationToken);
         }
-        catch (ApiException absent) when (absent.Message.Contains("404 page not found", StringComparison.Ordinal))
+        catch (ApiException absent) when (absent.Status.Code == 404 && absent.Status.Details?.Name is null)
         {
-            // Kubernetes lacks the route.
+            // The error names no object, so the route is missing, as in Kubernetes.
             throw new UserException("the server has no log history; omit --all, --until and --grep");
         }
 
@@ -250,8 +250,6 @@ internal static class LogsCommand
         () => cluster.Logs.OpenAsync(cluster.Namespace, pod, query, cancellationToken),
         error => query.Follow && IsWaiting(error), TimeSpan.FromMilliseconds(500), StartTimeout, cancellationToken);
 
-    // Kubernetes sends no cause.
-    private static bool IsWaiting(Exception error) => error is ApiException { Status.Code: 400 } early
-        && (early.HasCause(StatusCauses.ContainerWaiting)
-            || early.Message.Contains("waiting to start", StringComparison.Ordinal));
+    private static bool IsWaiting(Exception error) =>
+        error is ApiException early && early.HasCause(StatusCauses.ContainerWaiting);
 }

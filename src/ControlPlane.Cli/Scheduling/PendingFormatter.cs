@@ -79,7 +79,7 @@ internal static class PendingFormatter
     /// <summary>
     /// Returns whether <see cref="Of"/> can give gang advice for the pod if it is passed the cluster's objects.
     /// </summary>
-    public static bool WaitsForGang(Pod pod) => IsWaiting(pod) && GangAdvice.AppliesTo(ReasonOf(pod));
+    public static bool WaitsForGang(Pod pod) => IsWaiting(pod) && GangAdvice.AppliesTo(pod);
 
     // The function computes the advice once for each gang, and returns null for other pods.
     private static Func<Pod, string?> GangAdviceIn(IReadOnlyCollection<ResourceObject>? cluster)
@@ -91,7 +91,7 @@ internal static class PendingFormatter
         return pod =>
         {
             var gang = (pod.Metadata.Namespace, Reason: ReasonOf(pod));
-            if (!GangAdvice.AppliesTo(gang.Reason) || waiting?.Contains(gang) != true) return null;
+            if (!GangAdvice.AppliesTo(pod) || waiting?.Contains(gang) != true) return null;
             return advice.GetValueOrDefault(gang) ?? (advice[gang] = GangAdvice.Of(cluster!, [.. waiting[gang]]));
         };
     }

@@ -6,9 +6,9 @@ namespace ControlPlane.Controllers.Planning;
 /// <summary>Explains quantitatively why a gang does not fit, by placing its pods individually.</summary>
 public static class GangAdvice
 {
-    /// <summary>Returns whether a pending pod's scheduling message says that its gang does not fit.</summary>
-    public static bool AppliesTo(string reason) =>
-        reason.Contains("there is not enough ", StringComparison.Ordinal);
+    /// <summary>Returns whether a pod is pending because its gang does not fit.</summary>
+    public static bool AppliesTo(Pod pod) => pod.Spec.SchedulingGroup is not null
+        && WaitCauses.Of(pod) is WaitCause.GangCapacity or WaitCause.GangTooLarge or WaitCause.Reserving;
 
     /// <param name="cluster">The result of <see cref="PlacementPlanner.ReadAsync"/>.</param>
     /// <param name="gang">The gang's pending pods.</param>
