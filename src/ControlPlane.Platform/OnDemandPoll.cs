@@ -5,7 +5,7 @@ namespace ControlPlane.Platform;
 /// <summary>A poll that sets no timer while it has nothing to look at.</summary>
 internal sealed class OnDemandPoll(TimeProvider time)
 {
-    // The timer is then set when Wake returns.
+    // Not a Signal: the loop continues on the caller's thread, so that its timer is set when Wake returns.
     private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(new BoundedChannelOptions(1)
     {
         FullMode = BoundedChannelFullMode.DropWrite,

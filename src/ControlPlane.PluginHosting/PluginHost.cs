@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
 using ControlPlane.Client.Informers;
@@ -31,8 +30,7 @@ internal sealed class PluginHost : IController
     private readonly PluginHostOptions _options;
     private readonly Informer _secrets;
     private readonly Dictionary<string, (string Identity, PluginInstance Instance)> _running = [];
-    private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(
-        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Signal _changes = new();
 
     // Plug-ins may have been removed under another leader, so a term starts with pruning.
     private bool _needsPruning = true;
@@ -44,7 +42,7 @@ internal sealed class PluginHost : IController
         _secrets = context.Informers.For(Secret.Resource);
         _secrets.OnChange(change =>
         {
-            if (change.Name.Namespace == PluginArchive.Namespace) _changes.Writer.TryWrite(true);
+            if (change.Name.Namespace == PluginArchive.Namespace) _changes.Set();
         });
     }
 
@@ -60,7 +58,7 @@ internal sealed class PluginHost : IController
             while (true)
             {
                 var isDone = await SyncAsync(cancellationToken);
-                if (isDone) await _changes.Reader.ReadAsync(cancellationToken);
+                if (isDone) await _changes.WaitAsync(cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

@@ -2,7 +2,6 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Text.Json;
 using System.Text.RegularExpressions;
-using System.Threading.Channels;
 using ControlPlane.Agent.Lifecycle;
 
 namespace ControlPlane.Agent.Devices;
@@ -16,8 +15,7 @@ internal sealed partial class GpuMonitor(TaskSupervisor tasks, TimeProvider time
     // Without nvidia-persistenced, the driver initializes every idle GPU for each probe, which takes seconds.
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromMinutes(1);
 
-    private readonly Channel<bool> _requests =
-        Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Signal _requests = new();
 
     private TaskCompletionSource<GpuReading> _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile GpuReading? _latest;
@@ -42,7 +40,7 @@ internal sealed partial class GpuMonitor(TaskSupervisor tasks, TimeProvider time
     {
         var next = Volatile.Read(ref _next).Task;
         if (_isHung) return Task.FromResult(_latest!);
-        _requests.Writer.TryWrite(true);
+        _requests.Set();
         return next.WaitAsync(cancellationToken);
     }
 
@@ -62,8 +60,8 @@ internal sealed partial class GpuMonitor(TaskSupervisor tasks, TimeProvider time
 
             var pause = _latest is { IsDriverMissing: true } ? IntervalWithoutDriver : Interval;
             using var due = new CancellationTokenSource(pause, time);
-            using var wake = due.Token.Register(() => _requests.Writer.TryWrite(true));
-            await _requests.Reader.ReadAsync(stopping);
+            using var wake = due.Token.Register(() => _requests.Set());
+            await _requests.WaitAsync(stopping);
         }
     }
 

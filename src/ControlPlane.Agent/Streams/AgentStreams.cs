@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Net.WebSockets;
-using System.Threading.Channels;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Kinds.Services;
@@ -26,7 +25,7 @@ internal sealed class AgentStreams : IAgentComponent, IAsyncDisposable
     private readonly Dictionary<Uri, AgentStreamConnection> _connections = [];
 
     // One pending signal suffices, since the reader uses the latest servers.
-    private readonly Channel<bool> _discovered = Channel.CreateBounded<bool>(1);
+    private readonly Signal _discovered = new();
 
     /// <param name="onGracePeriod">Called with the shortest node grace period that any server announced.</param>
     public AgentStreams(StreamSettings settings, IReadOnlyList<string> nodes, LogHandler logs, SessionHandler sessions,
@@ -55,7 +54,7 @@ internal sealed class AgentStreams : IAgentComponent, IAsyncDisposable
         while (true)
         {
             if (await DiscoverAsync(cancellationToken) is { } listed) _settings.Servers.Set(listed);
-            _discovered.Writer.TryWrite(true);
+            _discovered.Set();
             await Task.Delay(_settings.DiscoveryInterval.Current, _settings.Time, cancellationToken);
         }
     }
@@ -67,11 +66,11 @@ internal sealed class AgentStreams : IAgentComponent, IAsyncDisposable
             if (_settings.Connection is not null) await UseOneStreamAsync(cancellationToken);
             try
             {
-                _discovered.Reader.TryRead(out _);
+                _discovered.TryReset();
                 do
                 {
                     await ConnectAsync(_settings.Servers.All);
-                    await _discovered.Reader.ReadAsync(cancellationToken);
+                    await _discovered.WaitAsync(cancellationToken);
                 }
                 while (!CanUseOneStream());
             }

@@ -1,6 +1,5 @@
 using System.Text;
 using ControlPlane.ApiServer.Storage;
-using ControlPlane.Replica;
 using ControlPlane.Store;
 using ControlPlane.Store.Watches;
 

@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Selectors;
@@ -14,8 +13,7 @@ public sealed class InformerGroup(IResourceClient client, TimeProvider time, Ran
     private readonly Dictionary<Informer, (CancellationTokenSource Stop, Task Running)> _informers = [];
 
     // One pending signal suffices, since the loop reads the whole state.
-    private readonly Channel<bool> _changes =
-        Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Signal _changes = new();
 
     /// <summary>Called with each error that interrupts a watch, which is then retried.</summary>
     public Action<ResourceDescriptor, Exception>? OnInterrupted { get; init; }
@@ -63,9 +61,9 @@ public sealed class InformerGroup(IResourceClient client, TimeProvider time, Ran
         Task.WhenAll(_informers.Keys.Select(informer => informer.WhenSynced(cancellationToken)));
 
     /// <summary>Wakes the loop.</summary>
-    public void Signal() => _changes.Writer.TryWrite(true);
+    public void Signal() => _changes.Set();
 
-    /// <summary>Waits for a change since the previous call.</summary>
+    /// <summary>Waits for a change since the previous call. Only one task may wait.</summary>
     /// <param name="timeout">The longest wait, or null for no limit.</param>
     /// <returns>False after the timeout.</returns>
     public async Task<bool> WaitAsync(TimeSpan? timeout, CancellationToken cancellationToken)
@@ -74,7 +72,8 @@ public sealed class InformerGroup(IResourceClient client, TimeProvider time, Ran
         using var either = CancellationTokenSource.CreateLinkedTokenSource(expiry.Token, cancellationToken);
         try
         {
-            return await _changes.Reader.ReadAsync(either.Token);
+            await _changes.WaitAsync(either.Token);
+            return true;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

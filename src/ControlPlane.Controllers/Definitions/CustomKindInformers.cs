@@ -14,7 +14,7 @@ internal sealed class CustomKindInformers : IController
 {
     private readonly ControllerContext _context;
     private readonly Informer _definitions;
-    private readonly SemaphoreSlim _changed = new(0);
+    private readonly Signal _changed = new();
     private readonly ConditionalWeakTable<ResourceObject, StrongBox<CustomDefinition?>> _read = [];
     private volatile ImmutableSortedDictionary<string, RunningInformer> _runningInformers =
         ImmutableSortedDictionary.Create<string, RunningInformer>(StringComparer.Ordinal);
@@ -25,7 +25,7 @@ internal sealed class CustomKindInformers : IController
     {
         _context = context;
         _definitions = context.Informers.For(CustomResourceDefinition.Resource);
-        _definitions.OnChange(_ => _changed.Release());
+        _definitions.OnChange(_ => _changed.Set());
     }
 
     public string Name => "custom-kinds-controller";
@@ -170,13 +170,13 @@ internal sealed class CustomKindInformers : IController
         /// </summary>
         public IReadOnlyList<ResourceObject> Inherited { get; set; } = [];
 
-        /// <param name="faulted">Released if the informer faults.</param>
+        /// <param name="faulted">Set if the informer faults.</param>
         /// <param name="listed">Called after the initial list.</param>
-        public void Start(SemaphoreSlim faulted, Action<RunningInformer> listed)
+        public void Start(Signal faulted, Action<RunningInformer> listed)
         {
             _running = informer.RunAsync(_stopping.Token);
             _ = _running.ContinueWith(
-                _ => faulted.Release(), CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted,
+                _ => faulted.Set(), CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted,
                 TaskScheduler.Default);
             _ = informer.WhenSynced(_stopping.Token).ContinueWith(
                 _ => listed(this), CancellationToken.None, TaskContinuationOptions.OnlyOnRanToCompletion,

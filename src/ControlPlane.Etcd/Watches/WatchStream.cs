@@ -2,7 +2,6 @@ using System.IO.Pipelines;
 using ControlPlane.Etcd.Keys;
 using ControlPlane.Etcd.Protocol;
 using ControlPlane.Etcd.Stores;
-using ControlPlane.Replica;
 using ControlPlane.Store;
 using ControlPlane.Store.Watches;
 using Google.Protobuf;

@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using ControlPlane.Client.Http;
 using ControlPlane.Health.Problems;
 
@@ -27,7 +26,7 @@ internal sealed class SurveyMonitor(Func<CancellationToken, Task<ClusterSurvey>>
     private static readonly TimeSpan UsualDuration = TimeSpan.FromSeconds(2);
 
     // One pending request stands for all.
-    private readonly Channel<bool> _requests = Channel.CreateBounded<bool>(1);
+    private readonly Signal _requests = new();
     private readonly Lock _lock = new();
     private TaskCompletionSource _asked = NewSignal();
     private TaskCompletionSource _published = NewSignal();
@@ -53,7 +52,7 @@ internal sealed class SurveyMonitor(Func<CancellationToken, Task<ClusterSurvey>>
     }
 
     /// <summary>Keeps the surveys going. The result can be as old as <see cref="Interval"/>.</summary>
-    public void Request() => _requests.Writer.TryWrite(true);
+    public void Request() => _requests.Set();
 
     /// <summary>Completes once there is a survey as recent as the cluster's size allows, or after a timeout.</summary>
     public async Task RefreshAsync(TimeSpan timeout, CancellationToken cancellationToken)
@@ -74,10 +73,10 @@ internal sealed class SurveyMonitor(Func<CancellationToken, Task<ClusterSurvey>>
     {
         while (true)
         {
-            if (!_requests.Reader.TryRead(out _))
+            if (!_requests.TryReset())
             {
                 _latest = null;
-                await _requests.Reader.ReadAsync(stop);
+                await _requests.WaitAsync(stop);
             }
 
             var started = time.GetUptime();

@@ -1,19 +1,19 @@
 using System.Threading.Tasks.Sources;
 
-namespace ControlPlane.Replica;
+namespace ControlPlane.Platform;
 
 /// <summary>
 /// An allocation-free, asynchronous auto-reset event. Several sets before a wait count as one. Any thread may set it,
 /// but only one task may wait.
 /// </summary>
-public sealed class Signal : IValueTaskSource
+internal sealed class Signal : IValueTaskSource
 {
     private const int Idle = 0;
     private const int IsSet = 1;
     private const int Waiting = 2;
 
-    // A mutable struct, so it must not be readonly. Continuations run on the thread pool, so that the setter (the
-    // store's single reader) never runs a watcher's code.
+    // A mutable struct, so it must not be readonly. Continuations run on the thread pool, so that the setter, such
+    // as the store's single reader, never runs the waiter's code.
     private ManualResetValueTaskSourceCore<bool> _core = new() { RunContinuationsAsynchronously = true };
     private int _state;
 
@@ -39,12 +39,23 @@ public sealed class Signal : IValueTaskSource
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>Completes when the signal is set, or throws when canceled.</summary>
+    /// <summary>Completes when the signal is set, or throws when canceled. A canceled wait consumes no set.</summary>
     public async ValueTask WaitAsync(CancellationToken cancellationToken)
     {
-        using var waking = cancellationToken.UnsafeRegister(static signal => ((Signal)signal!).Set(), this);
-        await WaitAsync();
         cancellationToken.ThrowIfCancellationRequested();
+        var waiting = WaitAsync();
+        using var registration = cancellationToken.UnsafeRegister(
+            static (signal, canceled) => ((Signal)signal!).Cancel(canceled), this);
+        await waiting;
+    }
+
+    /// <summary>Resets the signal without waiting, and returns whether it was set. Only for the waiter.</summary>
+    public bool TryReset() => Interlocked.CompareExchange(ref _state, Idle, IsSet) == IsSet;
+
+    private void Cancel(CancellationToken canceled)
+    {
+        if (Interlocked.CompareExchange(ref _state, Idle, Waiting) != Waiting) return;
+        _core.SetException(new OperationCanceledException(canceled));
     }
 
     void IValueTaskSource.GetResult(short token) => _core.GetResult(token);

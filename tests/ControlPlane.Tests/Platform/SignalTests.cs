@@ -1,7 +1,6 @@
 using ControlPlane.Harness;
-using ControlPlane.Replica;
 
-namespace ControlPlane.Tests.Replica;
+namespace ControlPlane.Tests.Platform;
 
 public sealed class SignalTests
 {
@@ -31,6 +30,20 @@ public sealed class SignalTests
         Assert.False(next.IsCompleted);
         signal.Set();
         await next.OrTimeoutAsync();
+    }
+
+    [Fact]
+    public async Task A_set_that_follows_a_cancellation_is_kept_for_the_next_wait()
+    {
+        var signal = new Signal();
+        using var timeout = new CancellationTokenSource();
+        var expired = signal.WaitAsync(timeout.Token).AsTask();
+        await timeout.CancelAsync();
+        signal.Set();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => expired.OrTimeoutAsync());
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => signal.WaitAsync(timeout.Token).AsTask());
+        Assert.True(signal.TryReset());
+        Assert.False(signal.TryReset());
     }
 
     [Fact]
