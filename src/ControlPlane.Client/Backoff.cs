@@ -28,4 +28,8 @@ public sealed record Backoff(TimeSpan Base, TimeSpan Cap, double Jitter)
         var full = Math.Min(Base.Ticks * Math.Pow(2, Math.Min(failures - 1, 30)), Cap.Ticks);
         return TimeSpan.FromTicks((long)(full * (1 - Jitter + Jitter * chance)));
     }
+
+    /// <summary>Returns the delay that follows <paramref name="previous"/>, or the first. It has no jitter.</summary>
+    internal TimeSpan Next(TimeSpan? previous) =>
+        previous is { Ticks: > 0 } delay ? TimeSpan.FromTicks(Math.Min(delay.Ticks * 2, Cap.Ticks)) : Base;
 }

@@ -17,9 +17,7 @@ internal sealed class PodImages(
     IImageSource images, ISourceReader sources, IPodEventRecorder journal, TimeProvider time)
     : IAsyncDisposable
 {
-    public static readonly TimeSpan BackoffBase = TimeSpan.FromSeconds(10);
-
-    public static readonly TimeSpan BackoffMax = TimeSpan.FromMinutes(5);
+    public static readonly Backoff PullBackoff = new(TimeSpan.FromSeconds(10), TimeSpan.FromMinutes(5), Jitter: 0);
 
     // Checking that a cached image is current can take only milliseconds, so wait briefly before returning.
     private static readonly TimeSpan InlineWait = TimeSpan.FromMilliseconds(50);
@@ -88,7 +86,7 @@ internal sealed class PodImages(
             {
                 var missing = WithHint($"Container image \"{text}\" is not present with pull policy of Never", hint);
                 journal.RecordEvent(pod, container, "Warning", "ErrImageNeverPull", missing);
-                throw new ImageMissingException("ErrImageNeverPull", missing, BackoffBase);
+                throw new ImageMissingException("ErrImageNeverPull", missing, PullBackoff.Base);
             }
 
             if (attempt?.RetryAt is { } at && time.GetUptime() < at) throw BackOff(pod, container, attempt, at);
@@ -168,7 +166,7 @@ internal sealed class PodImages(
                 ? $"container {pod.Spec.ContainerAt(container).Name} has no image" : wrong.Message, hint);
             journal.RecordEvent(pod, container, "Warning", "InspectFailed", message);
             journal.RecordEvent(pod, container, "Warning", "Failed", "Error: InvalidImageName");
-            throw new ImageMissingException("InvalidImageName", message, BackoffMax);
+            throw new ImageMissingException("InvalidImageName", message, PullBackoff.Cap);
         }
     }
 
@@ -180,7 +178,7 @@ internal sealed class PodImages(
             Image = text,
             Name = name,
             StartedAt = time.GetUptime(),
-            Backoff = last is null ? BackoffBase : Min(last.Backoff * 2, BackoffMax),
+            Backoff = PullBackoff.Next(last?.Backoff),
             PreviousFailure = last?.Failure,
         };
     }

@@ -42,7 +42,7 @@ public sealed class PodImagesTests : IAsyncDisposable
     {
         var pod = Pod("IfNotPresent");
         Assert.Equal("ErrImagePull", (await RejectionAsync(pod)).Reason);
-        for (var pause = PodImages.BackoffBase; pause < PodImages.BackoffMax; pause *= 2)
+        for (var pause = PodImages.PullBackoff.Base; pause < PodImages.PullBackoff.Cap; pause *= 2)
         {
             var waiting = await RejectionAsync(pod);
             Assert.Equal(("ImagePullBackOff", pause), (waiting.Reason, waiting.RetryAfter));
@@ -51,11 +51,11 @@ public sealed class PodImagesTests : IAsyncDisposable
             Assert.Equal("ErrImagePull", (await RejectionAsync(pod)).Reason);
         }
 
-        Assert.Equal(PodImages.BackoffMax, (await RejectionAsync(pod)).RetryAfter);
+        Assert.Equal(PodImages.PullBackoff.Cap, (await RejectionAsync(pod)).RetryAfter);
         Assert.Equal(["Pulling", "Failed", "Failed", "BackOff", "Failed", "Pulling"], _journal.Reasons.Take(6));
 
         _registry.Add("web:1", TestImage.Of([], [TestImage.Layer(TestImage.Text("a", ""))]));
-        _time.Advance(PodImages.BackoffMax);
+        _time.Advance(PodImages.PullBackoff.Cap);
         Assert.Equal(Image, (await _images.FindAsync(pod, 0)).Name);
         Assert.Equal("Pulled", _journal.Reasons.Last());
     }

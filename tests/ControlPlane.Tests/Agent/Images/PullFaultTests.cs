@@ -60,7 +60,7 @@ public sealed class PullFaultTests
             rig.Events, reported => reported.StartsWith("Failed: Failed to pull image", StringComparison.Ordinal)
             && reported.Contains(cause, StringComparison.Ordinal));
         injector.Remaining = 0;
-        rig.Time.Advance(PodImages.BackoffBase);
+        rig.Time.Advance(PodImages.PullBackoff.Base);
         Assert.NotNull(await rig.PullAsync(pod));
     }
 
@@ -113,7 +113,7 @@ public sealed class PullFaultTests
 
         registry.Intercept = (_, _) => Task.FromResult(false);
         registry.Requests.Clear();
-        rig.Time.Advance(PodImages.BackoffBase);
+        rig.Time.Advance(PodImages.PullBackoff.Base);
         Assert.NotNull(await rig.PullAsync(pod));
         Assert.Equal(0, registry.Count("GET", ContentDigest.Of(Image.Layers[1]).Hex));
         Assert.Equal(0, registry.Count("GET", "/manifests/"));
