@@ -23,14 +23,18 @@ public sealed class TokenIssuer(Func<IReadOnlyList<byte[]>> keys, TimeProvider t
     /// <param name="current">The token in the Secret, or null. Returned if its objects and key are current.</param>
     public async Task<string> IssueForSecretAsync(Secret secret, ServiceAccount account, string? current)
     {
-        var ofSecret = secret.Metadata;
-        var ofAccount = account.Metadata;
         var claims = ServiceAccountTokens.LegacyClaims(
-            new(new ResourceKey(ServiceAccount.Resource, ofAccount.Namespace, ofAccount.Name),
-                ofAccount.Uid),
-            new(new ResourceKey(Secret.Resource, ofSecret.Namespace, ofSecret.Name), ofSecret.Uid));
-        return current is not null && await Signer.VerifyAsync(current) is var (present, keyId)
-            && keyId == Signer.SigningKeyId && JsonNode.DeepEquals(present, claims) ? current : Signer.Sign(claims);
+            Bind(ServiceAccount.Resource, account.Metadata), Bind(Secret.Resource, secret.Metadata));
+        if (current is null) return Signer.Sign(claims);
+
+        var verified = await Signer.VerifyAsync(current);
+        if (verified is not var (currentClaims, keyId)) return Signer.Sign(claims);
+
+        var isUpToDate = keyId == Signer.SigningKeyId && JsonNode.DeepEquals(currentClaims, claims);
+        return isUpToDate ? current : Signer.Sign(claims);
+
+        static BoundObject Bind(ResourceDescriptor resource, ObjectMeta metadata) =>
+            new(new ResourceKey(resource, metadata.Namespace, metadata.Name), metadata.Uid);
     }
 
     internal (string Token, DateTimeOffset Expires) IssueForAccount(

@@ -106,18 +106,17 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
         {
             // Before the log is read, so that the last read has all of it.
             job = AttemptIn(jobs.Views<Job>(), pods.Views<Pod>());
-            var isFinished = job.Latest.IsFinished;
-            var running = job.Pods.Where(pod => pod.Status.Phase == PodPhase.Running).MinBy(JobMarkers.IndexOf);
-            Ports?.Target = running;
-            if (Attaches && running is not null) await AttachAsync(running, stop);
-            var hasOutput = isFinished || job.Latest.Status.Failed > 0 || job.Pods.Any(pod => pod.IsBound);
-            _missingNodes.Clear();
-            var isRead = !hasOutput || _hasShownOutput || (Attaches && !isFinished)
-                || await printer.TryPrintNewAsync(QueryOf(first), stop);
+            await ConnectToTaskAsync(job, stop);
+            var isRead = await TryPrintOutputAsync(job, printer, QueryOf(first), stop);
             var isWhole = !job.Pods.Any(pod => _missingNodes.Contains(pod.Spec.NodeName));
             ReportFiles(job, notes.Views<Event>());
             while (_deletedPods.TryDequeue(out var deleted)) ReportDisruption(deleted);
-            if (isFinished && isRead && (isWhole || ++finalReadCount == FinalReadsMax)) break;
+            if (job.Latest.IsFinished && isRead)
+            {
+                finalReadCount++;
+                if (isWhole || finalReadCount == FinalReadsMax) break;
+            }
+
             ReportProgress(job, events.Views<Event>());
             await Task.Delay(IntervalMin, TimeProvider.System, stop);
             await informers.WaitAsync(IntervalMax - IntervalMin, stop);
@@ -133,6 +132,25 @@ internal sealed class JobWatcher(Cluster cluster, Terminal terminal, string name
             return SubmittedJob.Group(followed, tasks).Find(one => one.Latest.Metadata.Uid == first.Metadata.Uid)
                 ?? throw new UserException($"job {name} was deleted");
         }
+    }
+
+    // Forwarded ports and the terminal lead to the running task with the lowest index.
+    private async Task ConnectToTaskAsync(SubmittedJob job, CancellationToken stop)
+    {
+        var running = job.Pods.Where(pod => pod.Status.Phase == PodPhase.Running).MinBy(JobMarkers.IndexOf);
+        Ports?.Target = running;
+        if (Attaches && running is not null) await AttachAsync(running, stop);
+    }
+
+    /// <returns>False if there is a log to print, and it could not be read.</returns>
+    private async Task<bool> TryPrintOutputAsync(
+        SubmittedJob job, HistoryPrinter printer, HistoryQuery query, CancellationToken stop)
+    {
+        _missingNodes.Clear();
+        var hasOutput = job.Latest.IsFinished || job.Latest.Status.Failed > 0 || job.Pods.Any(pod => pod.IsBound);
+        var isShownByAttach = _hasShownOutput || (Attaches && !job.Latest.IsFinished);
+        if (!hasOutput || isShownByAttach) return true;
+        return await printer.TryPrintNewAsync(query, stop);
     }
 
     // A pod can be disrupted and deleted between two looks at the cache.

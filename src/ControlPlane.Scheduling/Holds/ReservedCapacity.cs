@@ -45,8 +45,8 @@ internal static class ReservedCapacity
     }
 
     /// <summary>
-    /// Returns what it lacks on its nodes and under limits, as a sum of shares. It falls whenever a pod that is in the
-    /// way finishes.
+    /// Returns what the reservation lacks on its nodes and under limits, as a sum of shares. The sum falls whenever a
+    /// pod that is in the way finishes.
     /// </summary>
     public static double MissingShareIn(ClusterState state)
     {
@@ -72,10 +72,21 @@ internal static class ReservedCapacity
     {
         if (state.Reserving.Count == 0) return false;
         var nodes = state.Nodes;
-        return state.Reserving.GroupBy(holder => nodes.RowOf(holder.NodeName!)).Any(reserved => reserved.Key >= 0
-            && pod.Class.IsAdmittedBy(nodes, reserved.Key) && pod.Class.Requests.All(request =>
-                request.Amount - nodes.FreeOf(reserved.Key, request.Resource)
-                    <= reserved.Sum(holder => NodeTable.AmountOf(holder.Class.Requests, request.Resource))));
+        var holdersByRow = state.Reserving.GroupBy(holder => nodes.RowOf(holder.NodeName!));
+        return holdersByRow.Any(holders => FitsWithout(holders.Key, holders));
+
+        bool FitsWithout(int row, IEnumerable<ScheduledPod> holders)
+        {
+            if (row < 0 || !pod.Class.IsAdmittedBy(nodes, row)) return false;
+            foreach (var (resource, amount) in pod.Class.Requests)
+            {
+                var missing = amount - nodes.FreeOf(row, resource);
+                var reserved = holders.Sum(holder => NodeTable.AmountOf(holder.Class.Requests, resource));
+                if (missing > reserved) return false;
+            }
+
+            return true;
+        }
     }
 
     /// <summary>Returns the holder's latest start, if the reservation lasts until then. Otherwise null.</summary>

@@ -27,9 +27,12 @@ public sealed class RangeSlice
     /// </summary>
     public IEnumerable<(Record? Before, Record? After)> ChangesFrom(RangeSlice other)
     {
-        Stack<object> before = new(other._parts), after = new(_parts);
-        while (before.TryPeek(out var left) | after.TryPeek(out var right))
+        var before = new Stack<object>(other._parts);
+        var after = new Stack<object>(_parts);
+        while (before.Count > 0 || after.Count > 0)
         {
+            before.TryPeek(out var left);
+            after.TryPeek(out var right);
             if (ReferenceEquals(left, right))
             {
                 before.Pop();
@@ -37,18 +40,31 @@ public sealed class RangeSlice
                 continue;
             }
 
-            int order;
-            if (left is null) order = 1;
-            else if (right is null) order = -1;
-            else order = KeyOf(left).SequenceCompareTo(KeyOf(right));
+            // Only the parts that start at the lowest key take part in this step.
+            var order = CompareFirstKeys(left, right);
+            if (order > 0) left = null;
+            if (order < 0) right = null;
+            if (left is TreeNode || right is TreeNode)
+            {
+                // The larger subtree may contain the smaller one, which is then skipped as shared.
+                Expand(SubtreeSizeOf(left) >= SubtreeSizeOf(right) ? before : after);
+                continue;
+            }
 
-            var leftCount = order > 0 ? 0 : CountOf(left);
-            var rightCount = order < 0 ? 0 : CountOf(right);
-            if (leftCount + rightCount > 0) Expand(leftCount >= rightCount ? before : after);
-            else yield return (order > 0 ? null : (Record)before.Pop(), order < 0 ? null : (Record)after.Pop());
+            if (left is not null) before.Pop();
+            if (right is not null) after.Pop();
+            yield return ((Record?)left, (Record?)right);
         }
 
-        static int CountOf(object? part) => (part as TreeNode)?.Count ?? 0;
+        static int SubtreeSizeOf(object? part) => (part as TreeNode)?.Count ?? 0;
+    }
+
+    // A side that has ended sorts last.
+    private static int CompareFirstKeys(object? left, object? right)
+    {
+        if (left is null) return 1;
+        if (right is null) return -1;
+        return KeyOf(left).SequenceCompareTo(KeyOf(right));
     }
 
     private static ReadOnlySpan<byte> KeyOf(object part) =>
