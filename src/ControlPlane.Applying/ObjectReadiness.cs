@@ -1,10 +1,14 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.Workflows;
+using ControlPlane.Api.Views;
 
 namespace ControlPlane.Applying;
 
@@ -50,18 +54,17 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
     {
         if (current is null || current.Uid != applied.Uid) return Failed("was deleted");
         var document = current.ToDocument();
-        var wanted = document.Number("spec", "replicas") ?? 1;
         return applied.Resource.QualifiedName switch
         {
             "deployments.apps" => OfDeployment(applied.ToDocument(), document, current.As<Deployment>()),
-            "statefulsets.apps" => OfReplicas(document, wanted, "readyReplicas", "updatedReplicas"),
-            "daemonsets.apps" => OfReplicas(
-                document, CountOf(document, "desiredNumberScheduled"), "numberAvailable", "updatedNumberScheduled"),
-            "replicasets.apps" or "replicationcontrollers" => OfReplicas(document, wanted, "readyReplicas", "replicas"),
-            "jobs.batch" => OfJob(document),
-            "databaseservers.controlplane.dev" => OfDatabase(applied.ToDocument(), document),
+            "statefulsets.apps" => OfStatefulSet(current.As<StatefulSet>()),
+            "daemonsets.apps" => OfDaemonSet(current.As<DaemonSet>()),
+            "replicasets.apps" or "replicationcontrollers" => OfReplicaSet(document),
+            "jobs.batch" => OfJob(current.As<Job>()),
+            "databaseservers.controlplane.dev" =>
+                OfDatabase(applied.As<DatabaseServer>(), current.As<DatabaseServer>()),
             "queues.controlplane.dev" => OfCondition(document, "Ready"),
-            "pods" => OfPod(document),
+            "pods" => OfPod(current.As<Pod>(), document),
             "workflowruns.controlplane.dev" or "volumebackups.controlplane.dev" or "volumerestores.controlplane.dev"
                 or "volumemoves.controlplane.dev" => OfRun(document),
             "customresourcedefinitions.apiextensions.k8s.io" => OfCondition(document, "Established") ?? Unseen,
@@ -83,65 +86,83 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
         var rollout = DeploymentRollout.Of(deployment);
         if (!rollout.IsObserved) return Unseen;
         if (deployment.Spec.Paused == true) return new(ReadinessState.Ready, "is paused");
-        var progress = ConditionOf(document, "Progressing");
-        if (progress.Text("reason") == "ProgressDeadlineExceeded") return Failed("has exceeded its progress deadline");
+        var progress = deployment.Status.Conditions.Find("Progressing");
+        if (progress?.Reason == "ProgressDeadlineExceeded") return Failed("has exceeded its progress deadline");
         if (rollout.OldCount > 0) return Progressing($"has not replaced {rollout.OldCount} of its old pods");
         return rollout.IsDone ? Ready
             : Progressing($"has {deployment.Status.AvailableReplicas} of {deployment.Replicas} pods ready");
     }
 
-    private static ObjectReadiness OfDatabase(JsonObject applied, JsonObject document)
+    private static ObjectReadiness OfDatabase(DatabaseServer applied, DatabaseServer server)
     {
-        if (!IsObserved(document)) return Unseen;
-        var status = document.Object("status");
-        var last = status.Object("lastOperation");
-        var isOwnRequest = last.Text("request", "token") == applied.TextOrNull("spec", "request", "token");
-        if (isOwnRequest && last.Text("request", "action") != DatabaseAction.Apply
-            && last.TextOrNull("failure") is { } failure)
+        var status = server.Status;
+        if ((status.ObservedGeneration ?? 0) < server.Metadata.Generation) return Unseen;
+        if (status.LastOperation is { Failure: { } failure, Request: { Action: not DatabaseAction.Apply } request }
+            && request.Token is not null && request.Token == applied.Spec.Request?.Token)
         {
             return Failed($"has failed its request: {failure.Split('\n')[0]}");
         }
 
         // A new database may wait for something that the same apply creates.
-        var settings = ConditionOf(document, DatabaseCondition.Applied);
-        var isRetried = status.At("retryTime") is not null || status.At("operation") is not null;
-        var isStarting = status.At("version") is null && isRetried;
-        if (settings.Text("reason") == DatabaseCondition.Failed && !isStarting)
+        var isRetried = status.RetryTime is not null || status.Operation is not null;
+        var isStarting = status.Version is null && isRetried;
+        var settings = status.Conditions.Find(DatabaseCondition.Applied);
+        if (settings is { Reason: DatabaseCondition.Failed } && !isStarting)
         {
             return Failed($"has not applied its settings{CauseOf(settings).Split('\n')[0]}");
         }
 
-        return OfCondition(document, DatabaseCondition.Ready) ?? Unseen;
+        if (status.Conditions.Find(DatabaseCondition.Ready) is not { } ready) return Unseen;
+        return ready.IsTrue ? Ready : Progressing($"is not ready{CauseOf(ready)}");
     }
 
-    private static ObjectReadiness OfReplicas(JsonObject document, long wanted, string readyField, string updatedField)
+    private static ObjectReadiness OfStatefulSet(StatefulSet set)
     {
-        if (!IsObserved(document)) return Unseen;
-        var ready = CountOf(document, readyField);
-        if (ready < wanted) return Progressing($"has {ready} of {wanted} pods ready");
+        if (set.Status.ObservedGeneration < set.Metadata.Generation) return Unseen;
+        var wanted = set.Spec.Replicas ?? 1;
+        var strategy = set.Spec.UpdateStrategy;
+        var toUpdate = strategy.Type == "OnDelete" ? 0 : wanted - (strategy.RollingUpdate?.Partition ?? 0);
+        return OfCounts(set.Status.ReadyReplicas, wanted, set.Status.UpdatedReplicas, toUpdate);
+    }
 
-        var strategy = document.Object("spec", "updateStrategy");
-        if (strategy.Text("type") == "OnDelete") return Ready;
-        var toUpdate = wanted - (strategy.Number("rollingUpdate", "partition") ?? 0);
-        var updated = CountOf(document, updatedField);
+    private static ObjectReadiness OfDaemonSet(DaemonSet set)
+    {
+        if (set.Status.ObservedGeneration < set.Metadata.Generation) return Unseen;
+        var wanted = set.Status.DesiredNumberScheduled;
+        var toUpdate = set.Spec.UpdateStrategy.Type == "OnDelete" ? 0 : wanted;
+        return OfCounts(set.Status.NumberAvailable, wanted, set.Status.UpdatedNumberScheduled, toUpdate);
+    }
+
+    // It reads the document, which has the same fields for a ReplicationController.
+    private static ObjectReadiness OfReplicaSet(JsonObject document)
+    {
+        if (CountOf("observedGeneration") < document.Number("metadata", "generation")) return Unseen;
+        var wanted = document.Number("spec", "replicas") ?? 1;
+        return OfCounts(CountOf("readyReplicas"), wanted, CountOf("replicas"), wanted);
+
+        long CountOf(string name) => document.Number("status", name) ?? 0;
+    }
+
+    private static ObjectReadiness OfCounts(long ready, long wanted, long updated, long toUpdate)
+    {
+        if (ready < wanted) return Progressing($"has {ready} of {wanted} pods ready");
         return updated < toUpdate ? Progressing($"has {updated} of {toUpdate} pods updated") : Ready;
     }
 
-    private static ObjectReadiness OfJob(JsonObject document)
+    private static ObjectReadiness OfJob(Job job)
     {
-        if (ConditionOf(document, "Complete").Text("status") == "True") return Complete;
-        var failure = ConditionOf(document, "Failed");
-        if (failure.Text("status") == "True") return Failed($"has failed{CauseOf(failure)}");
-        if (document.Flag("spec", "suspend") == true) return new(ReadinessState.Ready, "is suspended");
-        var completions = document.Number("spec", "completions") ?? 1;
-        return Progressing($"has {CountOf(document, "succeeded")} of {completions} completions");
+        if (job.IsComplete) return Complete;
+        var failure = job.Status.Conditions.Find("Failed");
+        if (failure is { IsTrue: true }) return Failed($"has failed{CauseOf(failure)}");
+        if (job.Spec.Suspend == true) return new(ReadinessState.Ready, "is suspended");
+        return Progressing($"has {job.Status.Succeeded} of {job.Spec.Completions ?? 1} completions");
     }
 
-    private static ObjectReadiness OfPod(JsonObject document) => document.Text("status", "phase") switch
+    private static ObjectReadiness OfPod(Pod pod, JsonObject document) => pod.Status.Phase switch
     {
         PodPhase.Succeeded => Complete,
-        PodPhase.Failed => Failed($"has failed{CauseOf(document.Object("status"))}"),
-        _ when document.Text("spec", "restartPolicy") is "Never" or "OnFailure" => Progressing("has not finished"),
+        PodPhase.Failed => Failed($"has failed{CauseOf(pod.Status.Message, pod.Status.Reason)}"),
+        _ when pod.Spec.RestartPolicy is "Never" or "OnFailure" => Progressing("has not finished"),
         _ => OfCondition(document, "Ready") ?? Progressing("has not started"),
     };
 
@@ -172,13 +193,12 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
     private static JsonObject? ConditionOf(JsonObject document, string type) =>
         document.Items("status", "conditions").FirstOrDefault(condition => condition.Text("type") == type);
 
-    private static string CauseOf(JsonObject? status) =>
-        (status.TextOrNull("message") ?? status.Text("reason")) is { Length: > 0 } cause ? $": {cause}" : "";
+    private static string CauseOf(JsonObject? status) => CauseOf(status.TextOrNull("message"), status.Text("reason"));
 
-    private static bool IsObserved(JsonObject document) =>
-        CountOf(document, "observedGeneration") >= (document.Number("metadata", "generation") ?? 0);
+    private static string CauseOf(Condition condition) => CauseOf(condition.Message, condition.Reason);
 
-    private static long CountOf(JsonObject document, string field) => document.Number("status", field) ?? 0;
+    private static string CauseOf(string? message, string? reason) =>
+        (message ?? reason) is { Length: > 0 } cause ? $": {cause}" : "";
 
     private static ObjectReadiness Progressing(string detail) => new(ReadinessState.Progressing, detail);
 
