@@ -108,9 +108,9 @@ internal sealed class SimulatedMember
             or UnusableDataDirectoryException)
         {
             // A corrupt disk may fail recovery. The simulated operator then restores the sector from a mirror.
-            Guarantee.That(Directory.IsRotten, $"{Name} must start after a crash: {rejection.Message}");
+            Guarantee.That(Directory.IsCorrupt, $"{Name} must start after a crash: {rejection.Message}");
             Guarantee.That(
-                !Directory.IsSpare(Durable.NewestReceived.Value),
+                !Directory.IsRedundant(Durable.NewestReceived.Value),
                 $"{Name} must recover from its older snapshot and the log: {rejection.Message}");
             _cluster.Trace.EventLog?.Add($"{Name} fails to start: {rejection.Message}");
             Directory.Heal();
@@ -137,10 +137,10 @@ internal sealed class SimulatedMember
         _cluster.Trace.EventLog?.Add($"{Name} {(isPowerCut ? "loses power" : "is killed")}");
         // Corrupt the disk only after a successful start. If a power loss took the last record's durable mark and the
         // record is corrupted before it is marked again, it looks like a torn write.
-        if (ended is not null && !isPowerCut && !_cluster.Nemesis.IsCalm && _cluster.Plan.HasRot && !Directory.IsRotten
-            && _cluster.Random.NextBool(0.3))
+        if (ended is not null && !isPowerCut && !_cluster.Nemesis.IsCalm && _cluster.Plan.HasBitRot
+            && !Directory.IsCorrupt && _cluster.Random.NextBool(0.3))
         {
-            var where = _cluster.Random.NextBool(0.2) ? Directory.Lose() : Directory.Rot();
+            var where = _cluster.Random.NextBool(0.2) ? Directory.Lose() : Directory.Corrupt();
             _cluster.Trace.EventLog?.Add($"{Name}'s disk rots: {where}");
         }
 

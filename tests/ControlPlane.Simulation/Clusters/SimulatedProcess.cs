@@ -173,7 +173,7 @@ internal sealed class SimulatedProcess : IReplicaIO
     {
         var fails = !_cluster.Nemesis.IsCalm && _cluster.Random.NextBool(0.02);
         var entries = fails ? [] : _disk.Load(load, problem => Guarantee.That(
-            _member.Directory.IsRotten, $"{_member.Name} reads its intact log: {problem.Message}"));
+            _member.Directory.IsCorrupt, $"{_member.Name} reads its intact log: {problem.Message}"));
         _member.Post(new ReplicaInput.EntriesLoaded(load, entries));
     });
 

@@ -11,11 +11,11 @@ internal sealed class Inode
     private readonly List<Change> _unsynced = [];
     private Content _seen = new();
     private Content _durable = new();
-    private (long Offset, byte Mask)? _rot;
+    private (long Offset, byte Mask)? _flip;
 
     public long Length => _seen.Length;
 
-    public bool IsRotten => _rot is not null;
+    public bool IsCorrupt => _flip is not null;
 
     public int Read(long offset, Span<byte> buffer) => _seen.Read(offset, buffer);
 
@@ -53,21 +53,21 @@ internal sealed class Inode
     }
 
     /// <param name="isTail">True to corrupt near the last nonzero byte, and false for anywhere.</param>
-    public string Rot(SeededRandom random, bool isTail)
+    public string Corrupt(SeededRandom random, bool isTail)
     {
         var last = _durable.LastWritten;
         var offset = isTail ? Math.Max(0, last - random.Below(TailSizeBytes)) : random.Between(0, _durable.Length - 1);
         var mask = (byte)(1 << random.Below(8));
-        _rot = (offset, mask);
+        _flip = (offset, mask);
         Flip(offset, mask);
         return $"offset {offset}, bit {mask:x2}";
     }
 
     public void Heal()
     {
-        if (_rot is not { } rot) return;
-        Flip(rot.Offset, rot.Mask);
-        _rot = null;
+        if (_flip is not { } flip) return;
+        Flip(flip.Offset, flip.Mask);
+        _flip = null;
     }
 
     private void Flip(long offset, byte mask)
@@ -95,11 +95,11 @@ internal sealed class Inode
     {
         _seen.Apply(change);
         _unsynced.Add(change);
-        if (_rot is not { } rot) return;
-        if (change.NewLength <= rot.Offset
-            || (rot.Offset >= change.Offset && rot.Offset < change.Offset + change.Bytes.Length))
+        if (_flip is not { } flip) return;
+        if (change.NewLength <= flip.Offset
+            || (flip.Offset >= change.Offset && flip.Offset < change.Offset + change.Bytes.Length))
         {
-            _rot = null;
+            _flip = null;
         }
     }
 

@@ -14,8 +14,8 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
     private readonly List<Action<Dictionary<string, Inode>>> _unsynced = [];
     private Dictionary<string, Inode> _seen = [];
     private Dictionary<string, Inode> _durable = [];
-    private Inode? _rotten;
-    private string? _rottenName;
+    private Inode? _corrupt;
+    private string? _corruptName;
     private bool _isLost;
 
     public string Path { get; } = path;
@@ -33,9 +33,9 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
     public bool HasFailed { get; set; }
 
     /// <summary>True if a flipped bit has not been overwritten, or a file is lost.</summary>
-    public bool IsRotten =>
-        _rotten is { } rotten
-            && (_isLost ? !_seen.ContainsKey(_rottenName!) : rotten.IsRotten && _seen.ContainsValue(rotten));
+    public bool IsCorrupt =>
+        _corrupt is { } corrupt
+            && (_isLost ? !_seen.ContainsKey(_corruptName!) : corrupt.IsCorrupt && _seen.ContainsValue(corrupt));
 
     public long SizeBytes => _seen.Values.Sum(inode => inode.Length);
 
@@ -90,7 +90,7 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
         _unsynced.Clear();
         _seen.Clear();
         _durable.Clear();
-        _rotten = null;
+        _corrupt = null;
     }
 
     /// <summary>
@@ -98,10 +98,10 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
     /// one then exists too.
     /// </summary>
     /// <param name="received">The latest snapshot from a peer, at which the log starts.</param>
-    public bool IsSpare(ulong received) => _rottenName?.StartsWith("snapshot-", StringComparison.Ordinal) == true
-        && _seen.Keys.Any(name => name != _rottenName && name.EndsWith(".snap", StringComparison.Ordinal))
+    public bool IsRedundant(ulong received) => _corruptName?.StartsWith("snapshot-", StringComparison.Ordinal) == true
+        && _seen.Keys.Any(name => name != _corruptName && name.EndsWith(".snap", StringComparison.Ordinal))
         && ulong.Parse(
-            _rottenName.AsSpan(9, 16), System.Globalization.NumberStyles.HexNumber,
+            _corruptName.AsSpan(9, 16), System.Globalization.NumberStyles.HexNumber,
             System.Globalization.CultureInfo.InvariantCulture) > received;
 
     /// <summary>Deletes one file, after flushing earlier writes.</summary>
@@ -112,17 +112,17 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
             .Order(StringComparer.Ordinal).ToList();
         if (names.Count == 0) return null;
         FlushAll();
-        _rottenName = random.Pick(names);
+        _corruptName = random.Pick(names);
         _isLost = true;
-        _rotten = _seen[_rottenName];
-        _seen.Remove(_rottenName);
-        _durable.Remove(_rottenName);
-        return $"{_rottenName} is gone";
+        _corrupt = _seen[_corruptName];
+        _seen.Remove(_corruptName);
+        _durable.Remove(_corruptName);
+        return $"{_corruptName} is gone";
     }
 
     /// <summary>Flips one bit in one file, after flushing earlier writes.</summary>
     /// <returns>The location, or null if there is nothing to corrupt.</returns>
-    public string? Rot()
+    public string? Corrupt()
     {
         var names = _seen.Where(
             file => file.Value.Length > 0).Select(file => file.Key).Order(StringComparer.Ordinal).ToList();
@@ -132,10 +132,10 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
         var name = isTail ? names.FindLast(IsSegment)! : random.NextBool(0.4)
             && names.FindLast(IsSnapshot) is { } newest ? newest : random.Pick(names);
         FlushAll();
-        _rotten = _seen[name];
-        _rottenName = name;
+        _corrupt = _seen[name];
+        _corruptName = name;
         _isLost = false;
-        return $"{name} {_rotten.Rot(random, isTail)}";
+        return $"{name} {_corrupt.Corrupt(random, isTail)}";
 
         static bool IsSegment(string file) => file.StartsWith("wal-", StringComparison.Ordinal);
 
@@ -145,15 +145,15 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
     /// <summary>Accepts the loss of a file after the member has started without it.</summary>
     public void AcceptLoss()
     {
-        if (_isLost) _rotten = null;
+        if (_isLost) _corrupt = null;
     }
 
     /// <summary>Restores the flipped bit or the lost file.</summary>
     public void Heal()
     {
-        if (_rotten is { } rotten && _isLost) _seen[_rottenName!] = _durable[_rottenName!] = rotten;
-        else _rotten?.Heal();
-        _rotten = null;
+        if (_corrupt is { } corrupt && _isLost) _seen[_corruptName!] = _durable[_corruptName!] = corrupt;
+        else _corrupt?.Heal();
+        _corrupt = null;
     }
 
     public void CountOperation()

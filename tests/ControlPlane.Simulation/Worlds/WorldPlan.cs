@@ -66,7 +66,7 @@ internal sealed record WorldPlan
     public bool HasDiskErrors { get; init; }
 
     /// <summary>True if a bit can flip or a file can be lost while a member is down.</summary>
-    public bool HasRot { get; init; }
+    public bool HasBitRot { get; init; }
 
     public bool HasClockJumps { get; init; }
 
@@ -130,7 +130,7 @@ internal sealed record WorldPlan
             HasHangs = random.NextBool(0.15),
             HasFullDisks = random.NextBool(0.12),
             HasDiskErrors = random.NextBool(0.12),
-            HasRot = random.NextBool(0.15),
+            HasBitRot = random.NextBool(0.15),
             HasClockJumps = random.NextBool(0.15),
             HasTransfers = random.NextBool(0.25),
             HasSlowSnapshots = random.NextBool(0.3),
@@ -138,7 +138,7 @@ internal sealed record WorldPlan
             ChangeMicrosecondsMax = random.Pick([400_000, 3_000_000]),
         };
         // Corruption is detected on the restart after a kill.
-        if (plan.HasRot) plan = plan with { HasCrashes = true };
+        if (plan.HasBitRot) plan = plan with { HasCrashes = true };
         return isStable ? plan.OnlyIsolation() : plan;
     }
 
@@ -151,7 +151,7 @@ internal sealed record WorldPlan
             DriftMax > 0 ? $"drift {DriftMax:P0}" : null, HasCrashes ? "crashes" : null,
             HasPowerCuts ? "power cuts" : null, HasPartitions ? "partitions" : null,
             HasPauses ? "pauses" : null, HasStalls ? "stalls" : null, HasHangs ? "hanging disks" : null,
-            HasFullDisks ? "full disks" : null, HasDiskErrors ? "disk errors" : null, HasRot ? "rot" : null,
+            HasFullDisks ? "full disks" : null, HasDiskErrors ? "disk errors" : null, HasBitRot ? "rot" : null,
             HasClockJumps ? "clock jumps" : null, HasTransfers ? "transfers" : null,
             HasSlowSnapshots ? "slow snapshots" : null, HasBusyMembers ? "busy members" : null,
             HasMembershipChanges ? "membership changes" : null, IsStable ? "only isolated followers" : null,
@@ -179,7 +179,7 @@ internal sealed record WorldPlan
         HasHangs = false,
         HasFullDisks = false,
         HasDiskErrors = false,
-        HasRot = false,
+        HasBitRot = false,
         HasClockJumps = false,
         HasTransfers = false,
         HasMembershipChanges = false,

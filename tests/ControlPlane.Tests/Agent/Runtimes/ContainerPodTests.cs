@@ -53,7 +53,29 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task An_image_runs_with_its_own_command_files_and_processes()
+    public async Task An_image_runs_its_own_command_as_process_1()
+    {
+        await using var agent = await StartAsync();
+        agent.Api.AddPod("plain", ImagePod());
+        var plain = await agent.UntilAsync("plain", "Succeeded");
+        Assert.Equal("hello /root 1\n0\nsh\n", agent.Log("plain"));
+        Assert.EndsWith($"/team/shell@{ManifestDigest()}", (string?)plain["containerStatuses"]![0]!["imageID"]);
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    public async Task A_container_sees_only_the_files_of_its_image()
+    {
+        await using var agent = await StartAsync();
+        agent.Api.AddPod("own", ImagePod("ls /; exit 1"));
+        await agent.UntilAsync("own", "Failed");
+        Assert.Contains("only-here", agent.Log("own"));
+        Assert.DoesNotContain("home", agent.Log("own"));
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    public async Task A_user_of_the_image_reads_a_ConfigMap_and_writes_only_to_an_emptyDir()
     {
         await using var agent = await StartAsync();
         agent.Api.Create(ConfigMap.Resource, new()
@@ -61,8 +83,6 @@ public sealed class ContainerPodTests : IAsyncLifetime
             ["metadata"] = new JsonObject { ["name"] = "settings", ["namespace"] = "default" },
             ["data"] = new JsonObject { ["colour"] = "blue" },
         });
-        agent.Api.AddPod("plain", ImagePod());
-        agent.Api.AddPod("own", ImagePod("ls /; exit 1"));
         agent.Api.AddPod("volumes", ImagePod("cat /config/colour; echo; "
             + "(echo x > /config/new) 2>/dev/null || echo read-only; echo kept > /data/f; cat /data/f; id -u; id -g; "
             + "hostname; echo again > /dev/stdout", main =>
@@ -72,27 +92,41 @@ public sealed class ContainerPodTests : IAsyncLifetime
             }, spec => spec["volumes"] = new JsonArray(
                 new JsonObject { ["name"] = "config", ["configMap"] = new JsonObject { ["name"] = "settings" } },
                 new JsonObject { ["name"] = "data", ["emptyDir"] = new JsonObject() })));
+        await agent.UntilAsync("volumes", "Succeeded");
+        Assert.Equal("blue\nread-only\nkept\n101\n102\nvolumes\nagain\n",
+            agent.Log("volumes"));
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    public async Task A_containers_exit_code_is_reported()
+    {
+        await using var agent = await StartAsync();
         agent.Api.AddPod("ended", ImagePod("exit 3"));
+        var ended = await agent.UntilAsync("ended", "Failed");
+        Assert.Equal(3, (int)State(ended)["terminated"]!["exitCode"]!);
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    public async Task A_container_above_its_memory_limit_is_OOMKilled()
+    {
+        await using var agent = await StartAsync();
         agent.Api.AddPod("greedy", ImagePod("x=x; while :; do x=$x$x; done", main => main["resources"] = new JsonObject
         {
             ["limits"] = new JsonObject { ["memory"] = "20Mi", ["cpu"] = "500m" },
         }));
-        agent.Api.AddPod("wrong", ImagePod("", main => main["command"] = new JsonArray("no-such-program")));
-
-        var plain = await agent.UntilAsync("plain", "Succeeded");
-        Assert.Equal("hello /root 1\n0\nsh\n", agent.Log("plain"));
-        Assert.EndsWith($"/team/shell@{ManifestDigest()}", (string?)plain["containerStatuses"]![0]!["imageID"]);
-        await agent.UntilAsync("own", "Failed");
-        Assert.Contains("only-here", agent.Log("own"));
-        Assert.DoesNotContain("home", agent.Log("own"));
-        await agent.UntilAsync("volumes", "Succeeded");
-        Assert.Equal("blue\nread-only\nkept\n101\n102\nvolumes\nagain\n",
-            agent.Log("volumes"));
-        var ended = await agent.UntilAsync("ended", "Failed");
-        Assert.Equal(3, (int)State(ended)["terminated"]!["exitCode"]!);
         var greedy = await agent.UntilAsync("greedy", "Failed");
         Assert.Equal(("OOMKilled", 137), ((string?)State(greedy)["terminated"]!["reason"],
             (int)State(greedy)["terminated"]!["exitCode"]!));
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    public async Task A_missing_program_is_a_StartError_that_leaves_no_cgroup()
+    {
+        await using var agent = await StartAsync();
+        agent.Api.AddPod("wrong", ImagePod("", main => main["command"] = new JsonArray("no-such-program")));
         var wrong = await agent.UntilAsync("wrong", "Failed");
         Assert.Equal("StartError", (string?)State(wrong)["terminated"]!["reason"]);
         Assert.Contains("exec: \"no-such-program\": executable file not found in $PATH",
