@@ -78,7 +78,9 @@ internal static class SettingOptions
         try
         {
             var bytes = BoundedInput.ReadBytes(Path.Combine(directory, file));
-            document = YamlDocuments.Read(bytes, file).FirstOrDefault()?.Root;
+            var documents = YamlDocuments.Read(bytes, file);
+            if (documents.Count > 1) throw new UserException($"--config {file} has several documents; merge them");
+            document = documents.FirstOrDefault()?.Root;
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or ManifestException)
         {

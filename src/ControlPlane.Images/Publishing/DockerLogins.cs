@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.ImageTags;
@@ -26,7 +27,7 @@ internal sealed class DockerLogins
         if (!File.Exists(path)) return;
         try
         {
-            var content = BoundedInput.ReadBytes(path);
+            var content = Encoding.UTF8.GetBytes(BoundedInput.ReadText(path));
             _keyring.Add(new Dictionary<string, byte[]> { [".dockerconfigjson"] = content });
             _config = JsonNode.Parse(content);
         }

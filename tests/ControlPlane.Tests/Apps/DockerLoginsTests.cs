@@ -1,3 +1,4 @@
+using System.Text;
 using ControlPlane.Harness;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
@@ -29,6 +30,17 @@ public sealed class DockerLoginsTests : IDisposable
         Assert.Equal(new RegistryLogin("bob", "s"), logins.Find(ImageReference.Parse(image)));
         Assert.NotNull(logins.Find(ImageReference.Parse(image)));
         Assert.Equal([call], _calls);
+    }
+
+    [Theory]
+    [InlineData("utf-8")]
+    [InlineData("utf-16")]
+    public void A_file_that_PowerShell_has_saved_is_read(string encoding)
+    {
+        const string Config = """{"auths": {"plain.test": {"username": "ann", "password": "stored"}}}""";
+        File.WriteAllText(_scratch["config.json"], Config, Encoding.GetEncoding(encoding));
+        var logins = new DockerLogins(_scratch["config.json"]);
+        Assert.Equal("stored", logins.Find(ImageReference.Parse("plain.test/a"))?.Password);
     }
 
     [Fact]

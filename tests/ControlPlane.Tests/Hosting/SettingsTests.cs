@@ -4,6 +4,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Cli;
 using ControlPlane.Cli.Daemons;
 using ControlPlane.Cli.Hosting;
+using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Server.Configuration;
 
@@ -51,6 +52,15 @@ public sealed class SettingsTests
         {
             File.Delete(file);
         }
+    }
+
+    [Fact]
+    public void A_second_document_in_the_file_is_rejected_instead_of_ignored()
+    {
+        using var scratch = new Scratch();
+        File.WriteAllText(scratch["server.yaml"], "name: s1\n---\npeer-listen: 10.0.0.1:7000\n");
+        var rejection = Assert.Throws<UserException>(() => Read(ServerFlags.Table, "--config", scratch["server.yaml"]));
+        Assert.EndsWith("has several documents; merge them", rejection.Message);
     }
 
     [Fact]
