@@ -43,7 +43,7 @@ public sealed class AuditRecord
             ["stage"] = "",
             ["requestURI"] = uri ?? PathOf(access, version),
             ["verb"] = access.Verb,
-            ["user"] = UserOf(caller),
+            ["user"] = caller.ToUserInfo(),
             ["requestReceivedTimestamp"] = Timestamps.FormatMicro(log.Now),
         };
         _event.SetTexts("sourceIPs", origin.Addresses);
@@ -116,7 +116,7 @@ public sealed class AuditRecord
         return this;
     }
 
-    internal void SetImpersonated(Caller caller) => _event["impersonatedUser"] = UserOf(caller);
+    internal void SetImpersonated(Caller caller) => _event["impersonatedUser"] = caller.ToUserInfo();
 
     internal void SetRequest(JsonNode body)
     {
@@ -209,15 +209,6 @@ public sealed class AuditRecord
         var root = access.Group.Length == 0 ? "/api" : $"/apis/{access.Group}";
         string?[] parts = [root, version, scope, access.Resource, access.Name, access.Subresource];
         return string.Join('/', parts.OfType<string>());
-    }
-
-    private static JsonObject UserOf(Caller caller)
-    {
-        var user = new JsonObject { ["username"] = caller.Name };
-        SetIfAny(user, "uid", caller.Uid);
-        user.SetTexts("groups", caller.Groups);
-        foreach (var (key, values) in caller.Extra) user.ObjectOrNew("extra").SetTexts(key, values);
-        return user;
     }
 
     private static void SetIfAny(JsonObject owner, string name, string? value)

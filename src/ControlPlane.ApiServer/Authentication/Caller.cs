@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json.Nodes;
 
 namespace ControlPlane.ApiServer.Authentication;
 
@@ -62,4 +63,14 @@ public sealed record Caller(string Name, ImmutableArray<string> Groups)
     /// because a role can grant impersonation (ADR 85). Role bindings match <see cref="Groups"/> instead.
     /// </summary>
     public bool IsIn(string group) => Groups.Contains(group) && !(IsImpersonatedByUser && group == Masters);
+
+    /// <summary>Returns the caller as Kubernetes' <c>UserInfo</c>.</summary>
+    internal JsonObject ToUserInfo()
+    {
+        var user = new JsonObject { ["username"] = Name };
+        if (Uid.Length > 0) user["uid"] = Uid;
+        user.SetTexts("groups", Groups);
+        foreach (var (key, values) in Extra) user.ObjectOrNew("extra").SetTexts(key, values);
+        return user;
+    }
 }

@@ -30,21 +30,12 @@ internal sealed class AccessReviews(ClusterAuthorizer authorizer)
         if (spec is not null) response["spec"] = spec.DeepClone();
         response["status"] = resource.Plural switch
         {
-            "selfsubjectreviews" => new JsonObject { ["userInfo"] = UserInfoOf(caller) },
+            "selfsubjectreviews" => new JsonObject { ["userInfo"] = caller.ToUserInfo() },
             "selfsubjectrulesreviews" => Rules(spec.Text("namespace"), caller),
             "selfsubjectaccessreviews" => Decide(resource, null, spec, caller),
             _ => Decide(resource, @namespace, spec, new(spec.Text("user"), [.. spec.Texts("groups")])),
         };
         return response;
-    }
-
-    private static JsonObject UserInfoOf(Caller caller)
-    {
-        var user = new JsonObject { ["username"] = caller.Name };
-        if (caller.Uid.Length > 0) user["uid"] = caller.Uid;
-        user.SetTexts("groups", caller.Groups);
-        foreach (var (key, values) in caller.Extra) user.ObjectOrNew("extra").SetTexts(key, values);
-        return user;
     }
 
     private static void Validate(ResourceDescriptor resource, string? @namespace, JsonObject? spec, Caller subject)

@@ -101,7 +101,7 @@ internal sealed class ReviewedRequest(AdmissionRequest request, PipelineContext 
         if (Name.Length > 0) described["name"] = Name;
         if ((IsNamespace ? Name : request.Namespace) is { Length: > 0 } space) described["namespace"] = space;
         described["operation"] = NameOf(request.Target.Operation);
-        described["userInfo"] = UserInfoOf(request.Caller);
+        described["userInfo"] = request.Caller.ToUserInfo();
         described["dryRun"] = request.DryRun;
         described["options"] = Options();
         return described;
@@ -149,15 +149,6 @@ internal sealed class ReviewedRequest(AdmissionRequest request, PipelineContext 
 
     private static JsonObject ResourceOf(ResourceDescriptor resource) =>
         new() { ["group"] = resource.Group, ["version"] = resource.Version, ["resource"] = resource.Plural };
-
-    private static JsonObject UserInfoOf(Caller caller)
-    {
-        var user = new JsonObject { ["username"] = caller.Name };
-        if (caller.Uid.Length > 0) user["uid"] = caller.Uid;
-        user.SetTexts("groups", caller.Groups);
-        foreach (var (key, values) in caller.Extra) user.ObjectOrNew("extra").SetTexts(key, values);
-        return user;
-    }
 
     private JsonObject KindOf(ResourceDescriptor resource)
     {

@@ -4,23 +4,13 @@ namespace ControlPlane.ApiServer.Sessions;
 
 /// <summary>A TCP connection that an agent relays, as a stream. Asynchronous only; one reader and one writer at a time.
 /// Throws <see cref="IOException"/> when the connection breaks.</summary>
-internal sealed class PodConnection(AgentSession session) : Stream
+internal sealed class PodConnection(AgentSession session) : SequentialStream
 {
     private bool _hasEnded;
 
     public override bool CanRead => true;
 
     public override bool CanWrite => true;
-
-    public override bool CanSeek => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
@@ -52,20 +42,6 @@ internal sealed class PodConnection(AgentSession session) : Stream
 
     public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
-
-    public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public override void Flush()
-    {
-    }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

@@ -110,23 +110,11 @@ internal sealed class SpdyHeaders : IDisposable
     /// <summary>
     /// Feeds the compressed blocks to the decompressor. The end of a block is not the end of the stream.
     /// </summary>
-    private sealed class Blocks : Stream
+    private sealed class Blocks : SequentialStream
     {
         private ReadOnlyMemory<byte> _rest;
 
         public override bool CanRead => true;
-
-        public override bool CanSeek => false;
-
-        public override bool CanWrite => false;
-
-        public override long Length => throw new NotSupportedException();
-
-        public override long Position
-        {
-            get => throw new NotSupportedException();
-            set => throw new NotSupportedException();
-        }
 
         public void Add(byte[] block) => _rest = block;
 
@@ -139,15 +127,5 @@ internal sealed class SpdyHeaders : IDisposable
             _rest = _rest[count..];
             return count;
         }
-
-        public override void Flush()
-        {
-        }
-
-        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-        public override void SetLength(long value) => throw new NotSupportedException();
-
-        public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
     }
 }

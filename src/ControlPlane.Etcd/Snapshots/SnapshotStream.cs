@@ -14,7 +14,7 @@ namespace ControlPlane.Etcd.Snapshots;
 /// <param name="header">The header of the first chunk.</param>
 /// <param name="sizeBytesEstimate">The estimated total size, used to report the remaining bytes.</param>
 internal sealed class SnapshotStream(
-    IServerStreamWriter<SnapshotResponse> chunks, ResponseHeader header, long sizeBytesEstimate) : Stream
+    IServerStreamWriter<SnapshotResponse> chunks, ResponseHeader header, long sizeBytesEstimate) : SequentialStream
 {
     private const int ChunkSizeBytes = 32 << 10;
     private const int PaddingBytes = 512;
@@ -25,13 +25,7 @@ internal sealed class SnapshotStream(
     private long _sizeBytes;
     private ResponseHeader? _header = header;
 
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
-
     public override bool CanWrite => true;
-
-    public override long Length => throw new NotSupportedException();
 
     public override long Position
     {
@@ -65,18 +59,6 @@ internal sealed class SnapshotStream(
 
     public override void Write(ReadOnlySpan<byte> buffer) =>
         WriteAsync(buffer.ToArray()).AsTask().GetAwaiter().GetResult();
-
-    public override void Flush()
-    {
-    }
-
-    public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

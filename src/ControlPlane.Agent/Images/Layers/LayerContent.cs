@@ -5,24 +5,12 @@ namespace ControlPlane.Agent.Images.Layers;
 
 /// <summary>Decompresses a layer and computes the SHA-256 of the bytes read.</summary>
 /// <param name="packed">See <see cref="Decompression.Open"/>.</param>
-internal sealed class LayerContent(Stream packed) : Stream
+internal sealed class LayerContent(Stream packed) : SequentialStream
 {
     private readonly Stream _plain = Decompression.Open(packed);
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
     public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     /// <summary>Reads to the end and returns the hash of the whole content.</summary>
     public IncrementalHash Finish()
@@ -44,16 +32,6 @@ internal sealed class LayerContent(Stream packed) : Stream
     }
 
     public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
-
-    public override void Flush()
-    {
-    }
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {
