@@ -67,11 +67,12 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
     /// <returns>See <see cref="AmendableArchive.Digest"/>.</returns>
     public string Write(IVolumeWriters writers, MissedFiles missed)
     {
+        var busySince = _time.GetUtcNow() - BusyPeriod;
         Walk(StreamIfIdle);
         if (CaptureMoment(writers) is { } obstacle)
         {
             var changing = _changing ?? ".";
-            if (!FinishWithoutPause()) missed.Add(changing, $"changed, and {obstacle}");
+            if (!FinishWithoutPause(busySince)) missed.Add(changing, $"changed, and {obstacle}");
             missed.HasMissedPause = _hasMissedPause;
         }
 
@@ -118,35 +119,63 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
     }
 
     /// <summary>Archives or stages every entry that is not current.</summary>
-    /// <returns>Whether that is of one moment: the volume is at rest, apart from one file that only grows.</returns>
-    private bool FinishWithoutPause()
+    /// <param name="busySince">A SQLite database that was written since then gets a snapshot.</param>
+    /// <returns>
+    /// Whether that is of one moment: the volume is at rest, apart from SQLite databases and one file that only grows.
+    /// </returns>
+    private bool FinishWithoutPause(DateTimeOffset busySince)
     {
         // Their versions prove nothing once the writers run again.
         foreach (var path in _stagedDuringPause) staging.Remove(path);
         Thread.Sleep(SettleTime + ClockTick);
-        Walk(entry => CatchUp(entry, mustStream: false));
-        if (_changingPaths.Count == 0 && _uncommitted is null) return true;
-
-        var growing = _changingPaths.Count == 1 ? _changing : null;
-        var isAppendOnly = false;
+        using var databases = new BusyDatabases(staging, () => onRead(0));
         Walk(entry =>
         {
-            if (entry.IsFile && entry.Path == growing) isAppendOnly = StreamGrowing(entry);
+            CatchUp(entry, mustStream: false);
+            if (entry.IsFile && _databases.Contains(entry.Path)) databases.AddIfWritten(entry, busySince);
+        });
+        if (_changingPaths.Count == 0 && _uncommitted is null) return true;
+
+        databases.Prepare();
+
+        // A snapshot's lock waits for the end of a transaction.
+        _databases.RemoveWhere(databases.HasFile);
+        return ArchiveChanging(databases);
+    }
+
+    /// <returns>See <see cref="FinishWithoutPause"/>.</returns>
+    private bool ArchiveChanging(BusyDatabases databases)
+    {
+        var growing = _changingPaths.Where(path => !databases.Changes(path)).ToList() is [var only] ? only : null;
+        var isAppendOnly = growing is null;
+        var replaced = new List<string>();
+        Walk(entry =>
+        {
+            if (entry.IsFile && databases.HasFile(entry.Path)) replaced.Add(entry.Path);
+            else if (entry.IsFile && entry.Path == growing) isAppendOnly = StreamGrowing(entry, databases);
             else CatchUp(entry, mustStream: true);
         });
-        if (!isAppendOnly || !IsRestConstant()) return false;
-
-        // The entries that were visited before that file must not have changed while it was read.
+        if (databases.AreWhole is null) databases.Take(readOtherBytes: () => 0);
         var archived = _isDirectoryByPath;
-        Walk(_ => { });
-        _isDirectoryByPath = archived;
-        return IsRestConstant();
+        foreach (var path in replaced) archived.Remove(path);
+        var isWhole = isAppendOnly && databases.AreWhole == true && IsRestConstant();
+        if (isWhole)
+        {
+            // The other entries must not have changed between their visit and the moment.
+            Walk(_ => { });
+            isWhole = IsRestConstant() && archived.Keys.All(_isDirectoryByPath.ContainsKey);
+            _isDirectoryByPath = archived;
+        }
 
-        bool IsRestConstant() => _uncommitted is null && _changingPaths.All(path => path == growing);
+        databases.AddTo(_archive, archived, _buffer);
+        return isWhole;
+
+        bool IsRestConstant() =>
+            _uncommitted is null && _changingPaths.All(path => path == growing || databases.Changes(path));
     }
 
     /// <returns>Whether the file was only appended to, so that the archive has a state that it once had.</returns>
-    private bool StreamGrowing(VolumeEntry entry)
+    private bool StreamGrowing(VolumeEntry entry, BusyDatabases databases)
     {
         if (entry.Describe(_buffer, out var opened) is not { } start) return false;
         using var content = opened;
@@ -154,7 +183,7 @@ internal sealed class MomentArchiver(int root, Stream output, StagingArea stagin
 
         // Hashed before the size is chosen, since a later write to the start could refer to data beyond that size.
         var startHash = _archive.HashOf(start, content);
-        var header = start with { SizeBytes = RandomAccess.GetLength(content) };
+        var header = start with { SizeBytes = databases.Take(() => RandomAccess.GetLength(content)) };
         staging.Remove(entry.Path);
         _archive.Add(header, content, entry.Version, isSettled: false, hasLinks: false);
         if (SqliteSnapshot.HasSignature(content) || header.SizeBytes < start.SizeBytes) return false;

@@ -5,7 +5,7 @@ namespace ControlPlane.Agent.Transfers;
 
 /// <summary>
 /// Copies a SQLite database and its journals as of one moment, by taking the file locks of a reader (ADR 248). It
-/// interprets no more of them than a signature and one flag. Blocks its thread.
+/// interprets no more of them than a signature, one flag and the end of the WAL. Blocks its thread.
 /// </summary>
 /// <param name="parent">The directory's descriptor.</param>
 /// <param name="staging">See <see cref="StagedFile.Open"/>.</param>
@@ -30,25 +30,39 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
 
     private const int WriteVersionOffset = 18, WalVersion = 2;
 
+    // The WAL's index starts with two copies of this header, in the host's byte order. They differ during a commit.
+    private const int IndexHeaderBytes = 48, IsInitializedOffset = 12, PageBytesOffset = 14, FrameCountOffset = 16;
+    private const int FrameHeaderBytes = 24;
+
     private static readonly string[] Suffixes = ["", "-journal", "-wal", IndexSuffix];
 
     // The usual drivers let a write wait for 5 s.
     private static readonly TimeSpan WritersWaitMax = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan LockTimeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan MomentTimeout = TimeSpan.FromMilliseconds(500);
 
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly Dictionary<string, StagedFile?> _files = [];
+
+    // The WAL's index, while it is locked.
+    private SafeFileHandle? _index;
+    private long _lockedAt;
 
     private enum Outcome
     {
         Consistent,
         Changed,
         TooSlow,
+        Busy,
     }
 
     /// <summary>The database's name and those of its journals, whether or not they exist.</summary>
     public IEnumerable<string> Names => Suffixes.Select(suffix => name + suffix);
+
+    private StagedFile Database => _files[name]!;
+
+    private bool BlocksWriters => HeaderOf(Database.Original)[WriteVersionOffset] != WalVersion;
 
     public static bool IsJournalName(string name) =>
         Suffixes.Skip(1).Any(suffix => name.EndsWith(suffix, StringComparison.Ordinal));
@@ -93,30 +107,50 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
     /// <summary>Returns false if the copies are of different moments. They can be archived regardless.</summary>
     public bool TryTake()
     {
-        if (StagedFile.Open(parent, name, staging) is not { } database) return false;
-        _files[name] = database;
+        if (!TryOpen()) return false;
 
         // This round does most of the work, so that the locks are held only for a comparison.
-        if (TryCopyIdle(database)) return true;
-        for (var round = 0; round < LockedRoundsMax; round++)
-        {
-            // A writer that has waited for the previous round goes first, or the rounds would add up to its timeout.
-            if (round > 0 && TryLock(database.Original, PendingOffset, 1)) OpenFiles.Unlock(database.Original);
+        if (TryCopyIdle()) return true;
+        var outcome = TakeLocked([this], chooseMoment: () => true);
 
-            // An app with locking_mode=EXCLUSIVE never lets a reader in.
-            if (!TryLock(database.Original, SharedOffset, SharedLength)) return TryCopyIdle(database);
-            try
+        // An app with locking_mode=EXCLUSIVE never lets a reader in.
+        return outcome == Outcome.Busy ? TryCopyIdle() : outcome == Outcome.Consistent;
+    }
+
+    /// <summary>Copies the files without a lock, for <see cref="TryTakeTogether"/>.</summary>
+    /// <returns>False if the database is gone.</returns>
+    public bool TryPrepare()
+    {
+        if (!TryOpen()) return false;
+        Database.TryUpdate(Continue);
+        CopyJournals(Continue);
+        return true;
+    }
+
+    /// <summary>Updates prepared snapshots to one moment, which is also that of another file that only grows.</summary>
+    /// <param name="readOtherBytes">Returns that file's current size.</param>
+    /// <returns>Its size at that moment, or null if the copies are of different moments.</returns>
+    public static long? TryTakeTogether(List<SqliteSnapshot> all, Func<long> readOtherBytes)
+    {
+        List<long?> ends = [];
+        if (TakeLocked(all, ChooseMoment) != Outcome.Consistent) return null;
+        foreach (var (snapshot, end) in all.Zip(ends)) snapshot.TruncateWal(end!.Value);
+        return ends[^1];
+
+        // Under the locks, each end only grows. So two equal readings were all true at once.
+        bool ChooseMoment()
+        {
+            var started = TimeProvider.System.GetTimestamp();
+            while (TimeProvider.System.GetElapsedTime(started) < MomentTimeout)
             {
-                var outcome = CopyLocked(database);
-                if (outcome != Outcome.Changed) return outcome == Outcome.Consistent;
+                ends = ReadEnds();
+                if (!ends.Contains(null) && ends.SequenceEqual(ReadEnds())) return true;
             }
-            finally
-            {
-                OpenFiles.Unlock(database.Original);
-            }
+
+            return false;
         }
 
-        return false;
+        List<long?> ReadEnds() => [.. all.Select(snapshot => snapshot.ReadWalEnd()), readOtherBytes()];
     }
 
     /// <summary>Hands a file over to the caller, who disposes it. Null if it did not exist at that moment.</summary>
@@ -137,8 +171,99 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
     private FileStatus? StatusOf(string file) =>
         FileSyscalls.StatusOf(parent, file) is { } status ? status with { AllocatedBytes = 0 } : null;
 
-    private bool TryCopyIdle(StagedFile database)
+    /// <param name="chooseMoment">Is called once all are locked. False repeats the round.</param>
+    private static Outcome TakeLocked(List<SqliteSnapshot> all, Func<bool> chooseMoment)
     {
+        // A database whose writers wait is locked last, and released first.
+        var ordered = all.OrderBy(snapshot => snapshot.BlocksWriters).ToList();
+        var outcome = Outcome.Changed;
+        for (var round = 0; round < LockedRoundsMax && outcome == Outcome.Changed; round++)
+        {
+            if (round > 0) ordered.ForEach(snapshot => snapshot.YieldToWriter());
+            try
+            {
+                outcome = TakeRound(ordered, chooseMoment);
+            }
+            finally
+            {
+                ordered.ForEach(snapshot => snapshot.Unlock());
+            }
+        }
+
+        return outcome;
+    }
+
+    private static Outcome TakeRound(List<SqliteSnapshot> ordered, Func<bool> chooseMoment)
+    {
+        foreach (var snapshot in ordered)
+        {
+            if (!snapshot.TryLockDatabase()) return Outcome.Busy;
+            if (!snapshot.TryLockIndex()) return Outcome.Changed;
+        }
+
+        if (!chooseMoment()) return Outcome.Changed;
+        foreach (var snapshot in Enumerable.Reverse(ordered))
+        {
+            var outcome = snapshot.CopyLocked();
+            if (outcome != Outcome.Consistent) return outcome;
+            snapshot.Unlock();
+        }
+
+        return Outcome.Consistent;
+    }
+
+    private bool TryOpen() => (_files[name] = StagedFile.Open(parent, name, staging)) is not null;
+
+    // A writer that has waited for the previous round goes first, or the rounds would add up to its timeout.
+    private void YieldToWriter()
+    {
+        if (TryLock(Database.Original, PendingOffset, 1)) OpenFiles.Unlock(Database.Original);
+    }
+
+    private bool TryLockDatabase()
+    {
+        var isLocked = TryLock(Database.Original, SharedOffset, SharedLength);
+        _lockedAt = _time.GetTimestamp();
+        return isLocked;
+    }
+
+    private bool TryLockIndex()
+    {
+        _index = StagedFile.OpenRegular(parent, name + IndexSuffix);
+        return _index is null || TryLock(_index, ReadLocksOffset, ReadLocksLength);
+    }
+
+    private void Unlock()
+    {
+        _index?.Dispose();
+        _index = null;
+        OpenFiles.Unlock(Database.Original);
+    }
+
+    /// <summary>Returns the offset after the WAL's last commit, or null while a connection writes the index.</summary>
+    private long? ReadWalEnd()
+    {
+        // Without an index, no connection appends to a WAL.
+        if (_index is null || BlocksWriters) return long.MaxValue;
+        Span<byte> headers = stackalloc byte[2 * IndexHeaderBytes];
+        OpenFiles.ReadPadded(_index, headers, 0);
+        var header = headers[..IndexHeaderBytes];
+        if (header[IsInitializedOffset] == 0 || !header.SequenceEqual(headers[IndexHeaderBytes..])) return null;
+        var encodedPageBytes = BitConverter.ToUInt16(header[PageBytesOffset..]);
+        var pageBytes = encodedPageBytes == 1 ? 1L << 16 : encodedPageBytes;
+        return JournalHeaderBytes + BitConverter.ToUInt32(header[FrameCountOffset..]) * (FrameHeaderBytes + pageBytes);
+    }
+
+    private void TruncateWal(long endBytes)
+    {
+        if (_files[name + "-wal"] is not { } wal) return;
+        if (endBytes < RandomAccess.GetLength(wal.Copy)) RandomAccess.SetLength(wal.Copy, endBytes);
+    }
+
+    private bool TryCopyIdle()
+    {
+        var database = Database;
+
         // Modification times advance in ticks, so only an old one proves that no write has followed it.
         var idleSince = _time.GetUtcNow().ToUnixTimeSeconds() - 1;
         var before = ReadStatuses();
@@ -153,12 +278,10 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
             && before.SequenceEqual(ReadStatuses());
     }
 
-    private Outcome CopyLocked(StagedFile database)
+    private Outcome CopyLocked()
     {
-        var lockedAt = _time.GetTimestamp();
-        using var index = StagedFile.OpenRegular(parent, name + IndexSuffix);
-        if (index is not null && !TryLock(index, ReadLocksOffset, ReadLocksLength)) return Outcome.Changed;
-        var blocksWriters = HeaderOf(database.Original)[WriteVersionOffset] != WalVersion;
+        var database = Database;
+        var blocksWriters = BlocksWriters;
         var before = StatusOf(name);
         if (!database.TryUpdate(MayHoldLock)) return Outcome.TooSlow;
         var areJournalsWhole = CopyJournals(MayHoldLock);
@@ -168,10 +291,10 @@ internal sealed class SqliteSnapshot(int parent, string name, string staging, Ac
         if (isReplaced && Names.Skip(1).Any(file => _files[file] is not null)) return Outcome.Changed;
 
         // A connection that has created the index meanwhile was free to checkpoint.
-        var hasNewIndex = index is null && _files[name + IndexSuffix] is not null;
+        var hasNewIndex = _index is null && _files[name + IndexSuffix] is not null;
         return areJournalsWhole && !hasNewIndex && before == StatusOf(name) ? Outcome.Consistent : Outcome.Changed;
 
-        bool MayHoldLock() => Continue() && !(blocksWriters && _time.GetElapsedTime(lockedAt) > WritersWaitMax);
+        bool MayHoldLock() => Continue() && !(blocksWriters && _time.GetElapsedTime(_lockedAt) > WritersWaitMax);
     }
 
     // A journal only grows while its header stays, and SQLite ignores an incomplete end. It rebuilds the index.

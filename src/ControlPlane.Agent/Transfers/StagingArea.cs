@@ -33,6 +33,8 @@ internal sealed class StagingArea(string root) : IDisposable
 
     public StagingBudget Budget { get; init; } = StagingBudget.Shared;
 
+    public string Root => root;
+
     /// <summary>Deletes what the backups of an agent that was killed have left.</summary>
     public static void CleanUp(string root)
     {

@@ -121,7 +121,7 @@ internal sealed class VolumeArchiver
         return isSparse ? entry with { Segments = [.. segments, new(entry.SizeBytes, 0)] } : entry;
     }
 
-    private static IOException Unreadable(string path) =>
+    public static IOException Unreadable(string path) =>
         new($"cannot read the status of {path}; check the node's disk");
 
     /// <param name="copy">Has the content of a regular file, if that is not to be read from the descriptor.</param>

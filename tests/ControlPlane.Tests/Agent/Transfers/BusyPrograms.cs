@@ -20,12 +20,12 @@ internal static class BusyPrograms
         run() { setpriv --reuid 65534 --regid 65534 --clear-groups "$@"; }
         """;
 
-    public static (string Write, string Check) Of(string program, int sizeMiB) => program switch
+    public static (string Write, string Check) Of(string program, int sizeMiB, int busyTimeoutSeconds) => program switch
     {
         "mmap" => Mapped(sizeMiB),
         "log" => Log(sizeMiB),
         "postgres" => PostgreSql(sizeMiB),
-        _ => Sqlite(program, sizeMiB),
+        _ => Sqlite(program, sizeMiB, busyTimeoutSeconds),
     };
 
     private static string Python(string script) =>
@@ -48,11 +48,11 @@ internal static class BusyPrograms
         {Loop}
         """), $"echo ok $(($(stat -c %s copy/a) - ({sizeMiB} << 20))) $(stat -c %s copy/z)");
 
-    // Without a busy timeout. With the modes "memory" and "off", a commit that is cut corrupts the database, as in a
-    // power loss, unless the pause waits for it.
-    private static (string, string) Sqlite(string mode, int sizeMiB) => (Python($"""
+    // With the modes "memory" and "off", a commit that is cut corrupts the database, as in a power loss, unless the
+    // pause waits for it.
+    private static (string, string) Sqlite(string mode, int sizeMiB, int busyTimeoutSeconds) => (Python($"""
         rows = {sizeMiB} * 256
-        first, second = (sqlite3.connect(path, timeout=0) for path in ('volume/a.db', 'volume/z.db'))
+        first, second = (sqlite3.connect(path, timeout={busyTimeoutSeconds}) for path in ('volume/a.db', 'volume/z.db'))
         for db in first, second:
             db.executescript('pragma synchronous=off; create table commits(n); '
                 'create table blobs(id integer primary key, n, data)')

@@ -145,6 +145,33 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
         BackUpUnderWritesAsync(program, sizeMiB: 8, count: 2);
 
     [Theory(Explicit = true)]
+    [InlineData("delete", 5)]
+    [InlineData("wal", 0)]
+    public async Task Databases_and_a_log_under_writes_are_of_one_moment_without_a_pause(
+        string mode, int busyTimeoutSeconds)
+    {
+        _pauseLimit = TimeSpan.Zero;
+        _beforePause = () => Run("ln acked volume/log");
+        var count = await BackUpUnderWritesAsync(mode, sizeMiB: 2, count: 1, busyTimeoutSeconds);
+        Assert.InRange(count - new FileInfo(_scratch["copy/log"]).Length, 0, 1);
+    }
+
+    [Theory(Explicit = true)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "backups")]
+    [InlineData("delete")]
+    [InlineData("truncate")]
+    [InlineData("persist")]
+    [InlineData("wal")]
+    [InlineData("memory")]
+    [InlineData("off")]
+    public Task SQLite_under_writes_is_whole_in_every_journal_mode_without_a_pause(string mode)
+    {
+        _pauseLimit = TimeSpan.Zero;
+        return BackUpUnderWritesAsync(mode, sizeMiB: 20, count: 3, busyTimeoutSeconds: 5);
+    }
+
+    [Theory(Explicit = true)]
     [Trait("Suite", "Long")]
     [Trait("Part", "backups")]
     [InlineData("delete")]
@@ -171,11 +198,13 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
         return BackUpUnderWritesAsync(program, sizeMiB, count: 1);
     }
 
-    private async Task BackUpUnderWritesAsync(string program, int sizeMiB, int count)
+    /// <returns>The second count of the last backup.</returns>
+    private async Task<long> BackUpUnderWritesAsync(string program, int sizeMiB, int count, int busyTimeoutSeconds = 0)
     {
-        var (write, check) = BusyPrograms.Of(program, sizeMiB);
+        var (write, check) = BusyPrograms.Of(program, sizeMiB, busyTimeoutSeconds);
         await StartAsync(write);
         var acked = 0L;
+        var second = 0L;
         for (var backup = 0; backup < count; backup++)
         {
             var earlier = acked;
@@ -186,12 +215,14 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
             Assert.Equal("ok", result[0]);
             var first = long.Parse(result[1]);
             Assert.InRange(first, acked, long.MaxValue);
-            Assert.InRange(first - long.Parse(result[2]), 0, 1);
+            second = long.Parse(result[2]);
+            Assert.InRange(first - second, 0, 1);
         }
 
         File.WriteAllText(_scratch["stop"], "");
         await _writer!.WaitForLineAsync("no write failed");
         output.WriteLine($"{program}, {sizeMiB} MiB: the longest pause took {_longestPause.TotalMilliseconds:f0} ms");
+        return second;
     }
 
     // Under a shell, as under a shim, because the children of this process are not paused.
