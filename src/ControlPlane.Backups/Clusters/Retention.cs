@@ -13,17 +13,21 @@ internal sealed record Retention(int Count, bool KeepsOlder = false)
     private static readonly (long PeriodTicks, int Count)[] Tiers =
         [(TimeSpan.TicksPerHour, 6), (TimeSpan.TicksPerDay, 7), (7 * TimeSpan.TicksPerDay, 4)];
 
+    /// <summary>Whether an explicit count also keeps the first backup of each of that many days.</summary>
+    public bool CountsDays { get; init; }
+
     /// <summary>Returns the backups that are not kept.</summary>
     /// <param name="newest">Always kept, because a wrong clock may have given other backups later times.</param>
     public List<BackupName> Expired(IEnumerable<BackupName> backups, BackupName newest)
     {
         var others = backups.Where(backup => backup != newest).OrderByDescending(backup => backup.Time).ToList();
         var expired = others.Skip(Count - 1);
-        if (!KeepsOlder) return [.. expired];
+        if (!KeepsOlder && !CountsDays) return [.. expired];
+        (long PeriodTicks, int Count)[] tiers = KeepsOlder ? Tiers : [(TimeSpan.TicksPerDay, Count)];
 
         // The first backup of a period is kept, and not the last, so that later ones cannot displace it.
         var all = others.Append(newest).OrderByDescending(backup => backup.Time).ToList();
-        var older = Tiers.SelectMany(tier => all.GroupBy(backup => backup.Time.UtcTicks / tier.PeriodTicks)
+        var older = tiers.SelectMany(tier => all.GroupBy(backup => backup.Time.UtcTicks / tier.PeriodTicks)
             .Take(tier.Count).Select(period => period.Last()));
         return [.. expired.Except(older)];
     }

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
@@ -61,6 +62,10 @@ internal sealed class ClaimBackups(
 
             retention = new(count);
         }
+
+        // Redis is backed up hourly, and a count must cover as many days of it as of the nightly claims.
+        var database = DatabaseClaimName.Parse(Path.GetFileName(prefix.TrimEnd('/')));
+        if (database?.Engine == "redis") retention = retention with { CountsDays = true };
 
         try
         {

@@ -24,7 +24,7 @@ internal sealed record DatabaseObjects(string App, string Namespace, DatabaseSer
     // On the template, so that it is reverted with it.
     private const string SettingsAnnotation = "controlplane.dev/database-settings";
 
-    private const string DefaultCpu = "50m", DefaultMemoryRequest = "128Mi", DefaultSchedule = "0 3 * * *";
+    private const string DefaultCpu = "50m", DefaultMemoryRequest = "128Mi";
 
     private const int UserId = DatabaseEngine.UserId;
 
@@ -54,6 +54,9 @@ internal sealed record DatabaseObjects(string App, string Namespace, DatabaseSer
 
     /// <summary>Null if backups are turned off.</summary>
     public string? BackupSchedule => Spec.Backup == DatabaseServerSpec.NoBackup ? null : Spec.Backup ?? DefaultSchedule;
+
+    // Redis has no archived log, so a lost disk loses everything since its last backup.
+    private string DefaultSchedule => Engine == DatabaseEngine.Postgres ? "0 3 * * *" : "@every 1h";
 
     public string Host => $"{Name}.{Namespace}.svc";
 

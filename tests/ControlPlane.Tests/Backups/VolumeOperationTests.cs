@@ -63,6 +63,23 @@ public sealed class VolumeOperationTests : IDisposable
         Assert.Equal(expectedCount, Directory.GetFiles(_scratch[stored.Prefix]).Length);
     }
 
+    [Theory]
+    [InlineData("shop.redis-8", new[] { 48, 72, 96, 98, 99, 100 })]
+    [InlineData("shop.volume-data", new[] { 98, 99, 100 })]
+    public async Task A_count_keeps_that_many_days_of_the_hourly_backups_of_Redis(string claim, int[] keptHours)
+    {
+        var settings = new VolumeBackupSettings(new BackupLocation(_scratch.DirectoryPath), [], new Retention(3));
+        var stored = new ClaimBackups(settings, new(Own, []), ClaimBackups.PrefixOf(Team, claim), Stop);
+        var files = Enumerable.Range(0, 101).Select(hour => stored.FileOf(DateTimeOffset.UnixEpoch.AddHours(hour), "a"))
+            .ToList();
+        Directory.CreateDirectory(_scratch[stored.Prefix]);
+        foreach (var file in files) File.WriteAllText(_scratch[file], "");
+
+        Assert.Null(await stored.PruneAsync(_api, Team, files[^1]));
+
+        Assert.Equal(keptHours.Select(hour => files[hour]), files.Where(file => File.Exists(_scratch[file])));
+    }
+
     [Fact]
     public async Task A_restore_names_the_newer_file_that_a_restored_cluster_has_forgotten()
     {

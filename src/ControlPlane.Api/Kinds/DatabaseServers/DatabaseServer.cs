@@ -58,7 +58,9 @@ internal sealed record DatabaseServerSpec
     [Field(Schema = QuantitySchema)]
     public string? Memory { get; init; }
 
-    /// <summary>The schedule of backups as a cron expression in UTC, or never. Defaults to 0 3 * * *.</summary>
+    /// <summary>
+    /// The schedule of backups as a cron expression in UTC, or never. Defaults to 0 3 * * *, or @every 1h for Redis.
+    /// </summary>
     public string? Backup { get; init; }
 
     /// <summary>For PostgreSQL: 1, or 3 for failover, which needs three nodes and an image with Patroni.</summary>
