@@ -86,16 +86,13 @@ internal sealed class ClaimMonitor(ControllerContext context)
             return ScheduleState.Of(schedule, since, backups, now);
         }
 
-        if (volume?.LocalNode is null || DisposableClaims.Includes(claim.Metadata)) return null;
-        if (DatabaseMembers.IsAdded(claim.Metadata)) return null;
-
-        // An app or a database gives its claims a schedule, unless its settings opt out.
-        if (!hasStorage || claim.Metadata.Labels?.ContainsKey(AppLabels.App) == true)
+        if (!ScheduleState.NeedsBackup(claim, volume)) return null;
+        if (!hasStorage || !ScheduleState.GetsDefault(claim, volume))
         {
             return ScheduleState.OfUnscheduled(backups, now) is { IsMissing: true } missing ? missing : null;
         }
 
-        var hasData = volume.Status.Reason == PersistentVolume.DirectoryCreated;
+        var hasData = volume?.Status.Reason == PersistentVolume.DirectoryCreated;
         return hasData ? ScheduleState.OfDefault(claim.Metadata, backups, _startedAt, now) : null;
     }
 

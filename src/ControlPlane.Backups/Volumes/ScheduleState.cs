@@ -1,9 +1,14 @@
 using System.Security.Cryptography;
 using System.Text;
+using ControlPlane.Api.Kinds.Apps;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Schedules;
 using ControlPlane.Backups.Clusters;
+using ControlPlane.Health.Surveys;
 
 namespace ControlPlane.Backups.Volumes;
 
@@ -12,6 +17,17 @@ internal sealed record ScheduleState(bool IsDue, bool IsFailing, bool IsStale)
 {
     /// <summary>Whether the claim has neither a schedule nor a recent backup.</summary>
     public bool IsMissing { get; private init; }
+
+    /// <summary>Returns whether a claim is local, is not disposable, and is no standby's copy.</summary>
+    public static bool NeedsBackup(PersistentVolumeClaim claim, PersistentVolume? volume) =>
+        volume?.LocalNode is not null && !DisposableClaims.Includes(claim.Metadata)
+        && !DatabaseMembers.IsAdded(claim.Metadata);
+
+    /// <summary>Returns whether a cluster with storage backs up a claim nightly, for lack of a schedule.</summary>
+    /// <remarks>An app or a database gives its claims a schedule, unless its settings opt out.</remarks>
+    public static bool GetsDefault(PersistentVolumeClaim claim, PersistentVolume? volume) =>
+        claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumeAnnotations.BackupSchedule) is null or ""
+        && claim.Metadata.Labels?.ContainsKey(AppLabels.App) != true && NeedsBackup(claim, volume);
 
     /// <summary>Returns the state of a claim without a schedule, which something else may be backing up.</summary>
     public static ScheduleState OfUnscheduled(IEnumerable<VolumeBackup> backups, DateTimeOffset now) =>

@@ -10,6 +10,7 @@ using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.NetworkPolicies;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
@@ -39,7 +40,7 @@ internal sealed class CheckedObjects(
     [
         Node.Resource, Service.Resource, IngressView.Resource, IngressClassView.Resource, NetworkPolicyView.Resource,
         PersistentVolumeClaim.Resource, HorizontalPodAutoscaler.Resource, RuntimeClassAdmission.Resource,
-        Queue.Resource, Framework.Resource,
+        Queue.Resource, Framework.Resource, PersistentVolume.Resource,
     ];
 
     public ClusterSettings Settings => settings;

@@ -24,6 +24,7 @@ internal static class UpgradeCheck
         .. SwitchEffects.OfNetwork,
         .. SwitchEffects.OfWorkloads,
         QuotaEffect.Effect,
+        FirstBackupsEffect.Effect,
         .. ProtectionEffects.All,
         new(_ => true, all => SwitchEffects.FindServed(all, ingress => ingress.IsCanary),
             "a canary gets the requests that its weight, header or cookie select",

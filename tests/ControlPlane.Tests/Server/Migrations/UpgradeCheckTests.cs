@@ -2,6 +2,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Clusters;
 using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.ApiServer.Administration;
 using ControlPlane.Cli.Setup;
 using ControlPlane.Health.Surveys;
@@ -172,6 +174,34 @@ public sealed class UpgradeCheckTests
 
         string[] expected = sizes is null ? [] : [$"the upgrade affects the store, with up to {sizes}"];
         Assert.Equal(expected, findings.Select(one => one.Problem.Split(':')[0]));
+    }
+
+    [Theory]
+    [InlineData("controlplane_backup_last_success_timestamp_seconds 0", true)]
+    [InlineData("controlplane_server_setting{flag=\"volume-backup-to\"} 7", true)]
+    [InlineData("controlplane_server_setting{flag=\"volume-backup-to\"} 0\n"
+        + "controlplane_backup_last_success_timestamp_seconds 0", false)]
+    [InlineData("", false)]
+    public async Task The_size_of_the_first_backups_is_named_if_there_is_storage(string metrics, bool hasStorage)
+    {
+        StoreSettings(off: null);
+        var source = $"driver: {StorageClass.Local}, volumeAttributes: {{{PersistentVolume.NodeAttribute}: a}}";
+        Store($"PersistentVolume local spec: {{csi: {{{source}}}}}; PersistentVolume nfs");
+        StoreClaim("small", "local", "1Gi");
+        StoreClaim("large", "local", "10Gi");
+        StoreClaim("shared", "nfs", "1Ti");
+        StoreClaim("scheduled", "local", "1Ti", "annotations: {controlplane.dev/backup-schedule: '@daily'}");
+        StoreClaim("cache", "local", "1Ti", "annotations: {controlplane.dev/disposable: 'true'}");
+        StoreClaim("uploads", "local", "1Ti", "labels: {controlplane.dev/app: shop}");
+
+        var findings = await UpgradeCheck.RunAsync(_api, [new Surveyed("server s", GivenSurvey.Page(metrics))], Stop);
+
+        const string Expected = "the upgrade affects claims of 11 GiB in all, ns/large (10 GiB), ns/small (1 GiB)";
+        Assert.Equal(hasStorage ? Expected : null, findings.SingleOrDefault()?.Problem.Split(':')[0]);
+
+        void StoreClaim(string name, string volume, string size, string metadata = "") =>
+            Store($"PersistentVolumeClaim ns/{name} metadata: {{{metadata}}}, "
+                + $"spec: {{volumeName: {volume}, resources: {{requests: {{storage: {size}}}}}}}");
     }
 
     [Fact]
