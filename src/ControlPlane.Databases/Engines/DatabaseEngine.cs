@@ -25,7 +25,7 @@ internal sealed record DatabaseEngine
         Name = "postgres",
         Variable = "DATABASE_URL",
         PasswordVariable = "PGPASSWORD",
-        Revision = 5,
+        Revision = 6,
         Port = 5432,
         VersionMin = DatabaseSyntax.PostgresVersionMin,
         VersionExample = 17,

@@ -33,7 +33,7 @@ public sealed class DatabaseScriptTests
     }
 
     [Theory]
-    [InlineData("postgres", 5, "231568079b382c9e")]
+    [InlineData("postgres", 6, "6ed8195075dd4fb2")]
     [InlineData("redis", 3, "73dd8a17de8687dc")]
     public void A_script_of_a_pod_template_changes_only_with_its_revision(string name, int revision, string hash)
     {

@@ -19,4 +19,16 @@ begin
         using hint = 'pg_dump omits a table that was added to an extension; see ALTER EXTENSION ... DROP TABLE.';
     end if;
   end loop;
+  -- A copy of a materialized view is refreshed, which adds what is new, and loses rows that only the view had.
+  for one in
+    select key as name, value::bigint as expected, coalesce(reltuples::bigint, 0) as copied
+    from jsonb_each_text(current_setting('controlplane.views')::jsonb) left join pg_class on oid = to_regclass(key)
+  loop
+    if one.copied < one.expected then
+      raise 'the materialized view % of the database % has % rows, but its refreshed copy has %',
+        one.name, current_database(), one.expected, one.copied
+        using hint = format('Copy the rows that you need to a table, and run REFRESH MATERIALIZED VIEW %s, '
+          || 'if need be WITH NO DATA.', one.name);
+    end if;
+  end loop;
 end $do$;

@@ -32,4 +32,7 @@ begin
   end loop;
   perform set_config('controlplane.counts', to_jsonb(counts)::text, false);
 end $do$;
+-- These counts are from vacuum-views.sql.
+select format('set controlplane.views = %L;', coalesce(jsonb_object_agg(oid::regclass::text, reltuples::bigint), '{}'))
+from pg_class where relkind = 'm' and relispopulated;
 select format('set controlplane.counts = %L;', current_setting('controlplane.counts'));

@@ -99,7 +99,9 @@ prepare_data() {
 tidy() {
   is_older last-import 60 || return
   printf '%s\n' "select 'drop database ' || datname from pg_database
-    where datname ~ '^app_(import|replaced)_[0-9a-f]+\\Z' \\gexec" | sql
+    where datname ~ '^app_(import|replaced)_[0-9a-f]+\\Z'
+    or substring(datname from '^previous_app_([0-9]{10})\\Z')::bigint
+      < extract(epoch from now()) - 60 * $RETENTION_MINUTES \\gexec" | sql
   is_older last-import "$RETENTION_MINUTES" && sql -c 'drop database if exists previous_app'
 }
 

@@ -5,10 +5,6 @@ touch last-import
 for old in `sql -c "select datname from pg_database where datname ~ '^app_(import|replaced)_[0-9a-f]+\Z'"`; do
   sql -c "drop database $old"
 done
-for old in `sql -c "select datname from pg_database where substring(datname from '^previous_app_([0-9]{10})\Z')::bigint
-  < extract(epoch from now()) - 60 * $RETENTION_MINUTES"`; do
-  sql -c "drop database $old with (force)"
-done
 size=`sql -c "select pg_database_size('app') / 1024"`
 has_previous=`sql -c "select 1 from pg_database where datname = 'previous_app'"`
 if [ -n "$has_previous" ] && [ "`free_kib`" -lt $((size * 2)) ]; then

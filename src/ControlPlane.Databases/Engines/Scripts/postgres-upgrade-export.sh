@@ -21,6 +21,7 @@ END
   renumber_extensions postgresql://
   pg_dump -U "$ADMIN_USER" -Fc -Z 1 --create --quote-all-identifiers -f "$dump.dump"
   sql -d postgresql:// >"$dump.counts" <<'END'
+# include: vacuum-views.sql
 # include: count-rows.sql
 END
   # No dump has the owners of extensions.

@@ -70,6 +70,7 @@ for dump in upgrade/*.dump; do
   load_database "$dump"
   sql -d postgresql:// -f "${dump%.dump}.owners" -c analyze
   sql -d postgresql:// -f "${dump%.dump}.counts" -f - <<'END'
+# include: vacuum-views.sql
 # include: compare-rows.sql
 END
 done
