@@ -37,6 +37,28 @@ kind: PodDisruptionBudget
 metadata: {name: galera, namespace: galera}
 spec: {maxUnavailable: 1, selector: {matchLabels: {app: galera}}}
 ---
+apiVersion: v1
+kind: Service
+metadata: {name: first-start, namespace: galera}
+spec: {clusterIP: None, selector: {app: first-start}}
+---
+# An empty galera-0 may start a group only while this runs, which is until a group has served. Keep the finished Job.
+apiVersion: batch/v1
+kind: Job
+metadata: {name: first-start, namespace: galera}
+spec:
+  template:
+    metadata: {labels: {app: first-start}}
+    spec:
+      restartPolicy: OnFailure
+      terminationGracePeriodSeconds: 1
+      securityContext: {runAsUser: 999, runAsGroup: 999}
+      containers:
+      - name: wait
+        image: mariadb:local
+        command: [bash, -c, "until timeout 2 bash -c ': </dev/tcp/sql.galera/3306'; do sleep 1; done"]
+        resources: {requests: {cpu: 10m, memory: 16Mi}}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: galera, namespace: galera}
@@ -68,8 +90,13 @@ spec:
           # The group is started by its first member, or by the last one that has left it.
           if [ -e /data/db/grastate.dat ]; then
             if grep -qx 'safe_to_bootstrap: 1' /data/db/grastate.dat; then set -- "$@" --wsrep-new-cluster; fi
-          elif [ "$HOSTNAME" = galera-0 ] && ! getent hosts galera-1.galera; then
-            set -- "$@" --wsrep-new-cluster
+          elif [ "$HOSTNAME" = galera-0 ]; then
+            # An empty group would overwrite the data of each member that joins it.
+            until getent hosts galera-1.galera || getent hosts galera-2.galera; do
+              if getent hosts first-start.galera; then set -- "$@" --wsrep-new-cluster; break; fi
+              echo 'this member is empty, and waits for another one, or for the Job first-start'
+              sleep 2
+            done
           fi
 
           # Pods reuse addresses, so their names must not be cached.
