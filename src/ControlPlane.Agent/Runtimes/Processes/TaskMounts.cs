@@ -11,7 +11,7 @@ namespace ControlPlane.Agent.Runtimes.Processes;
 
 /// <summary>
 /// The mounts that either runtime adds to the container of a task or an app (ADR 246). One that this host cannot
-/// provide draws a warning, and the container starts without it, unless a task needs it to resume.
+/// provide draws a warning, and the container starts without it, unless a task could then lose a file.
 /// </summary>
 /// <param name="stem">See <see cref="ContainerRun"/>.</param>
 internal sealed class TaskMounts(
@@ -87,6 +87,7 @@ internal sealed class TaskMounts(
 
     private BindMount? MountChanges(string path, LayeredRoot? root)
     {
+        var isReadOnly = container.SecurityContext?.ReadOnlyRootFilesystem == true;
         var opened = new List<int>();
         try
         {
@@ -103,24 +104,25 @@ internal sealed class TaskMounts(
                 File.SetUnixFileMode(upper, (UnixFileMode)(mode & 0xfff));
             }
 
-            // Without these features, the upper directory has whole files under their own names.
-            var options = $"lowerdir={layers},upperdir={Open(upper)},workdir={Open(work)},"
-                + $"metacopy=off,redirect_dir=nofollow,index=off{(LayerPrivileges.IsRootless ? ",userxattr" : "")}";
             var mountPoint = pinned.NewMountPoint();
-            return Native.Mount("overlay", mountPoint, "overlay", CommonSyscalls.NoDevices, options) == 0
-                ? new(mountPoint, path, container.SecurityContext?.ReadOnlyRootFilesystem == true)
-                : throw new IOException($"mount overlayfs: {Marshal.GetLastPInvokeErrorMessage()}");
+            var problem = MountOverlay(mountPoint, $"lowerdir={layers},upperdir={Open(upper)},workdir={Open(work)}");
+            if (problem is null) return new(mountPoint, path, isReadOnly);
+            if (TaskSource.ResumedBy(pod.Metadata) is not null) throw new IOException(problem);
+
+            // A write then fails, instead of being lost. Without an upper directory, an overlay needs two lower ones.
+            var empty = Directory.CreateDirectory(Path.Combine(directory.TaskData, "empty")).FullName;
+            if (MountOverlay(mountPoint, $"lowerdir={layers}:{Open(empty)}") is not null)
+            {
+                throw new IOException(problem);
+            }
+
+            Warn($"{path} is read-only, because this node cannot keep its files ({problem}); write to $OUTPUT_DIR");
+            return new(mountPoint, path, IsReadOnly: true);
         }
         catch (IOException failure) when (failure.HResult != FileSyscalls.ErrNoSpace)
         {
-            if (TaskSource.ResumedBy(pod.Metadata) is not null)
-            {
-                throw new CannotRunException($"this node cannot keep or restore the files in {path}, which --resume "
-                    + $"needs ({failure.Message}); run the job on another node, or without --resume");
-            }
-
-            Warn($"the files in {path} are not kept on this node ({failure.Message}); write to $OUTPUT_DIR");
-            return null;
+            throw new CannotRunException($"this node cannot keep the files in {path} ({failure.Message}); run the job "
+                + "on a node whose data directory is on ext4 or xfs, and whose containerd, if any, uses overlayfs");
         }
         finally
         {
@@ -135,6 +137,16 @@ internal sealed class TaskMounts(
             opened.Add(descriptor);
             return $"/proc/self/fd/{descriptor}";
         }
+    }
+
+    /// <returns>The error, or null.</returns>
+    private static string? MountOverlay(string mountPoint, string directories)
+    {
+        // Without these features, the upper directory has whole files under their own names.
+        var options = $"{directories},metacopy=off,redirect_dir=nofollow,index=off"
+            + (LayerPrivileges.IsRootless ? ",userxattr" : "");
+        return Native.Mount("overlay", mountPoint, "overlay", CommonSyscalls.NoDevices, options) == 0 ? null
+            : $"mount overlayfs: {Marshal.GetLastPInvokeErrorMessage()}";
     }
 
     private void Warn(string message) =>
