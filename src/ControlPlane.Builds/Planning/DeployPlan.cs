@@ -37,6 +37,9 @@ internal sealed record LayerPlan(
 
     /// <summary><c>NAME=value</c>, which replace the base image's.</summary>
     public IReadOnlyList<string> Variables { get; init; } = [];
+
+    /// <summary>Null, or a program from the build that precedes a job's command.</summary>
+    public string? Launcher { get; init; }
 }
 
 /// <summary>The user's own builder makes the image.</summary>

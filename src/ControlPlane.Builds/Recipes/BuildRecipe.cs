@@ -51,6 +51,9 @@ internal sealed record BuildRecipe(string Title, string BaseImage, string Comman
     /// <summary><c>NAME=value</c> during the recipe's own build and afterward. They replace the base image's.</summary>
     public IReadOnlyList<string> Variables { get; init; } = [];
 
+    /// <summary>Null, or a program from the build that runs a job's command in the project's environment.</summary>
+    public string? Launcher { get; init; }
+
     /// <summary>Returns the whole build script.</summary>
     public string ScriptOf(bool usesWebCommand)
     {

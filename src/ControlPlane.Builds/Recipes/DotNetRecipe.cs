@@ -21,6 +21,9 @@ internal static partial class DotNetRecipe
             command += $" -f net{target}";
         }
 
+        // The SDK's image has no native compiler, and the start command needs an assembly.
+        command += " -p:PublishAot=false";
+
         // All of /app becomes the image's layer, so the intermediate files go elsewhere. SDK 8 added these flags.
         if (tag is not [< '8', '.', ..]) command += " --artifacts-path \"$TMPDIR/artifacts\" --disable-build-servers";
         var locks = project.Sources.Where(path => Path.GetFileName(path) == "packages.lock.json").ToList();
@@ -96,7 +99,7 @@ internal static partial class DotNetRecipe
             if (NewestListedIn(project, file) is { } newest) return (newest, file);
         }
 
-        return ("10.0", null);
+        return ("11.0", null);
     }
 
     // Skips those of .NET Framework and of one platform, such as net48 and net9.0-windows.

@@ -43,7 +43,8 @@ internal static partial class ImportedPackages
         return recipe with { Dependencies = new([], recipe.Command), Warnings = [note] };
     }
 
-    private static List<string> FilesIn(Project project, string commands, string extension) =>
+    /// <summary>Returns the files of the project that the commands name, and that have the extension.</summary>
+    public static List<string> FilesIn(Project project, string commands, string extension) =>
     [
         .. commands.Split([' ', '\t', '\n', ';', '"', '\''])
             .Where(word => word.EndsWith(extension, StringComparison.Ordinal))

@@ -117,7 +117,7 @@ internal static class PythonRecipe
         if (project.Has("uv.lock"))
         {
             return ("uv", project.Existing("pyproject.toml", "uv.lock"),
-                Locked("uv", $"uv lock --locked\n{UvSync}"));
+                Locked(UvOf(project), $"uv lock --locked\n{UvSync}"));
         }
 
         if (project.Has("poetry.lock"))
@@ -138,6 +138,16 @@ internal static class PythonRecipe
         return DjangoRecipe.Matches(project) ? ("pip", [], "pip_install django") : null;
     }
 
+    // Any other version of uv rejects a project that has required-version.
+    private static string UvOf(Project project)
+    {
+        var settings = project.Has("uv.toml") ? project.ReadIfValid("uv.toml")
+            : project.ReadIfValid("pyproject.toml").At("tool", "uv");
+        if (settings.TextOrNull("required-version")?.Trim() is not [var first, ..] range) return "uv";
+        return $"uv {BuildRecipe.Quote(char.IsAsciiDigit(first) ? $"uv=={range}" : $"uv{range}")}";
+    }
+
+    /// <param name="tool">Its name, and optionally a requirement for pip.</param>
     private static string Locked(string tool, string install) =>
         $"need_tool {tool}\n{CreateEnvironment}\n{install}\n{LeaveEnvironment}\n{InstallProject}";
 }

@@ -41,26 +41,15 @@ internal static class ResearchRecipe
     // The list that pip gets lacks the project itself.
     private const string OmitProject = """sed -i -E '/^(-e )?\.\r?$/d'""";
 
-    private const string CreateCondaEnvironment = """
-        export CONDA_PKGS_DIRS="$native/conda" PIP_CACHE_DIR="$native/pip" MAMBA_ROOT_PREFIX="$TMPDIR/mamba"
-        export CONDA_ALWAYS_YES=true MAMBA_ALWAYS_YES=true
-        conda=$(command -v mamba || command -v micromamba || command -v conda) || {
-          echo 'The base image has no conda; choose one that has, such as condaforge/miniforge3' >&2; exit 1
-        }
-        "$conda" env create --prefix /app/.local --file "$file"
-        for site in /app/.local/lib/python3*/site-packages; do
-          [ ! -d "$site" ] || printf '/app\n/app/src\n' >"$site/project.pth"
-        done
-        """;
-
     /// <summary>Returns null if the project lists no Python packages.</summary>
     /// <param name="wantsConda">Whether Conda's file takes precedence over pip's.</param>
-    public static BuildRecipe? Detect(Project project, bool wantsConda)
+    public static BuildRecipe? Detect(Project project, bool wantsConda, bool hasGpus = false)
     {
         var pyproject = project.ReadIfValid("pyproject.toml");
         var hasList = project.Existing("requirements.txt", "uv.lock", "poetry.lock", "Pipfile.lock").Count > 0;
         var isForPip = hasList || pyproject.At("project", "dependencies") is not null;
-        if (CondaFileOf(project) is { } conda && (wantsConda || !isForPip)) return WithConda(project, conda);
+        var conda = CondaFileOf(project);
+        if (conda is not null && (wantsConda || !isForPip)) return WithConda(project, conda, hasGpus);
         var isPackage = project.Has("setup.py") || pyproject.At("project") is not null
             || pyproject.At("build-system") is not null;
         var recipe = PythonRecipe.Detect(project);
@@ -101,10 +90,10 @@ internal static class ResearchRecipe
         };
     }
 
-    private static BuildRecipe WithConda(Project project, string file)
+    private static BuildRecipe WithConda(Project project, string file, bool hasGpus)
     {
-        var create = $"{BuildRecipe.NativeCache}\nfile={file}\n{CreateCondaEnvironment}";
         var document = project.ReadIfValid(file);
+        var create = CondaScripts.BuildOf(file, document, hasGpus);
         var pip = document.Items("dependencies").SelectMany(one => one.Texts("pip")).Select(line => line.Trim());
 
         // pip clones an editable repository into the layer of the packages.
@@ -125,6 +114,7 @@ internal static class ResearchRecipe
             Warnings = kernel is null ? [] : [advice],
             Defaults = ["PYTHONUNBUFFERED=1"],
             Variables = ["CONDA_PREFIX=/app/.local"],
+            Launcher = CondaScripts.Launcher,
         };
     }
 

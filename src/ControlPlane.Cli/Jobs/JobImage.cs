@@ -32,7 +32,7 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
 
     public bool NeedsOtherHome => PythonUserBase is not null;
 
-    /// <inheritdoc cref="AppVersion.Launcher"/>
+    /// <summary>The words that precede the command, to set up the environment of Conda or the JVM.</summary>
     public string[] Launcher { get; init; } = [];
 
     /// <inheritdoc cref="DeployFlags.Dependencies"/>
@@ -68,7 +68,7 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
 
         var files = job.Image is null ? await FileSelection.SelectAsync(request, stop) : new([], []);
         var project = new Project(job.Directory, files.Paths);
-        var plan = JobPlanner.Plan(request, project, definition);
+        var plan = JobPlanner.Plan(request, project, definition, hasGpus: job.Gpus > 0);
         if (job.Image is null) terminal.Error.WriteLines(plan.Report);
         terminal.Error.WriteLines(plan.Warnings.Concat(files.Warnings).Select(warning => $"warning: {warning}"));
         var target = ImagePush.ParseName("--namespace", $"{ImageTag.RegistryHost}/{cluster.Namespace}/{BuildName}");

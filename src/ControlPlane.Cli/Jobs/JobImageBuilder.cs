@@ -65,7 +65,7 @@ internal sealed class JobImageBuilder(
         return new(built.App.Image, built.App.UserId ?? AppBuild.DefaultUserId)
         {
             Directory = built.Image.WorkingDirectory is ['/', _, ..] directory ? directory : null,
-            Launcher = built.App.Launcher,
+            Launcher = layered?.Launcher is { } launcher ? [launcher] : built.App.Launcher,
             HasHome = built.App.UserId is not null,
             PythonUserBase = isHomeKept ? built.Image.FindVariable("PYTHONUSERBASE") ?? $"{home}/.local" : null,
             Dependencies = dependencies,

@@ -8,13 +8,18 @@ namespace ControlPlane.Cli.Jobs;
 internal static class JobPlanner
 {
     /// <exception cref="InputException">The directory does not say how to build it.</exception>
-    public static DeployPlan Plan(DeployRequest request, Project project, AppDefinition definition)
+    public static DeployPlan Plan(
+        DeployRequest request, Project project, AppDefinition definition, bool hasGpus = false)
     {
         var (processes, settings) = definition;
         var planner = new DeployPlanner(request, project, processes, settings) { IsForJob = true };
         if (request.Image is not null || settings.Build.Command is not null) return planner.Plan();
         var hasCondaBase = (request.From ?? settings.From)?.Split(':')[0] == ResearchRecipe.CondaImage;
-        var recipe = ResearchRecipe.Detect(project, wantsConda: hasCondaBase && settings.RequestsBuild);
+        var wantsConda = hasCondaBase && settings.RequestsBuild;
+
+        // As with uv, a script's own list replaces the project's.
+        var recipe = wantsConda ? null : InlineScript.Detect(project, request.Command ?? "");
+        recipe ??= ResearchRecipe.Detect(project, wantsConda, hasGpus);
         LayerPlan plan;
         try
         {
@@ -41,6 +46,7 @@ internal static class JobPlanner
             Dependencies = recipe.Dependencies,
             Defaults = recipe.Defaults,
             Variables = recipe.Variables,
+            Launcher = recipe.Launcher,
             MinimumVersion = recipe.Version.Minimum,
             Report = [$"Detected {recipe.Title}: {string.Join(", ", recipe.Files)}"],
             Warnings =

@@ -40,6 +40,11 @@ public sealed partial class DeployPlannerTests : IDisposable
         + "|Directory.Build.props=<TargetFramework>net8.0<", "mcr.microsoft.com/dotnet/sdk:11.0", "publish", "A.dll")]
     [InlineData("A.csproj=Microsoft.NET.Sdk.Web <TargetFrameworks>net9.0; net11.0;net48;net12.0-windows<",
         "mcr.microsoft.com/dotnet/sdk:11.0", "-f net11.0", "A.dll")]
+    [InlineData("A.csproj=Microsoft.NET.Sdk.Web", "mcr.microsoft.com/dotnet/sdk:11.0", "PublishAot=false", "A.dll")]
+    [InlineData($"{Django}|pyproject.toml=tool.uv.required-version = '0.5.1'|uv.lock",
+        "python:3", "need_tool uv uv==0.5.1\n", "gunicorn")]
+    [InlineData($"{Django}|pyproject.toml|uv.toml=required-version = '<0.6'|uv.lock",
+        "python:3", "need_tool uv 'uv<0.6'\n", "gunicorn")]
     [InlineData("go.mod|cmd/api/a.go=package main|cmd/tool/a.go=package main", "golang:1", "go build", "bin/api")]
     [InlineData($"a b/A.csproj={WebSdk}|b/B.csproj", "mcr.microsoft.com/dotnet/sdk:8.0", "'./a b/A.csproj'", "A.dll")]
     [InlineData("public/index.html|Procfile=release: true", "busybox", "", "-h /app/public/")]
