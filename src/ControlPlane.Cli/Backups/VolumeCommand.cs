@@ -85,6 +85,11 @@ internal static class VolumeCommand
                 spec["backup"] = new RecoveryTarget(found.Claim, null, found.Id).BackupName;
                 spec["backupNamespace"] = other;
             }
+            else if (IsPostgres(spec.Text("claim")) && spec["file"] is null && parsed.GetValue(backup) is null)
+            {
+                // Its latest state is the last backup with the archived commits since then.
+                spec["backup"] = new RecoveryTarget(spec.Text("claim"), Time: null).BackupName;
+            }
             else if (parsed.GetValue(latest))
             {
                 if (spec["file"] is not null || parsed.GetValue(backup) is not null)
@@ -132,6 +137,8 @@ internal static class VolumeCommand
             + $"({ByteSize.Format(backup.Number("status", "copiedBytes") ?? 0)}, "
             + $"{backup.Text("metadata", "creationTimestamp")})";
     }
+
+    private static bool IsPostgres(string claim) => DatabaseClaimName.Parse(claim) is { Engine: "postgres" };
 
     private static string? LostCommitsWarningOf(JsonObject restore, string @namespace)
     {
