@@ -23,6 +23,12 @@ internal sealed record DatabaseEdit(DatabaseServerSpec? Released, DatabaseServer
     // An entry of a list or a map is a setting of its own, so that a user's entries stay beside the release's.
     private const string Extension = "extensions/", Extra = "extra/", Parameter = "parameters/";
 
+    /// <summary>
+    /// False for a change of config or a restart, which leaves it to the next deploy to undo a conversion that has not
+    /// failed itself.
+    /// </summary>
+    public bool ChangesCode { get; init; } = true;
+
     /// <summary>Whether the two releases have the same settings.</summary>
     public bool IsEmpty => Released is not null && AreEqual(Released, Wanted);
 
@@ -38,13 +44,16 @@ internal sealed record DatabaseEdit(DatabaseServerSpec? Released, DatabaseServer
         if (stored is null) return (Wanted, UndoOf([], wanted));
         var released = Released is null ? [] : Flatten(Released);
         var settings = Flatten(stored.Spec);
+        var before = Flatten(stored.Spec);
+        var keepsReplicas = !ChangesCode && stored.Status.SettingsFailure is null;
         foreach (var (key, replaced, written) in ReadUndo(stored))
         {
             var hasFailed = !AreSame(key, released.GetValueOrDefault(key), written);
-            if (hasFailed && AreSame(key, settings.GetValueOrDefault(key), written)) Set(settings, key, replaced);
+            if (!hasFailed || !AreSame(key, settings.GetValueOrDefault(key), written)) continue;
+            Set(before, key, replaced);
+            if (key != "replicas" || !keepsReplicas) Set(settings, key, replaced);
         }
 
-        var before = new Dictionary<string, string>(settings);
         foreach (var key in Differences(released, wanted)) Set(settings, key, wanted.GetValueOrDefault(key));
 
         // The release's version has been checked against the data, and an image runs only one version.

@@ -47,7 +47,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
 
             if (database.IsExternal) continue;
             var current = (await store.ReleasesAsync(stop)).LastOrDefault()?.Version;
-            var plan = await PlanAsync(store, database, current, stop);
+            var plan = await PlanAsync(store, database, current, changesCode: app.Image != current?.Image, stop);
             if (plan.FailureOfOthersEdit is null) await DryRunAsync(store, plan, stop);
         }
     }
@@ -91,7 +91,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
                 continue;
             }
 
-            var plan = await PlanAsync(Store, database, current, stop);
+            var plan = await PlanAsync(Store, database, current, changesCode, stop);
             var running = AppDatabase.Find(current, database.Engine);
             var isUnchanged = JsonNode.DeepEquals(running?.Settings.Document, database.Settings.Document);
             var mayStayDown = isUnchanged
@@ -145,7 +145,7 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
             if (!await HasOldPasswordAsync(Store, database, config, stop)) continue;
             var objects = database.IsExternal
                 ? WithSchemeOf(await DatabaseDriver.FindAsync(Store, database.Name, stop), database.Objects)
-                : (await PlanAsync(Store, database, request.Version, stop)).Database;
+                : (await PlanAsync(Store, database, request.Version, changesCode: false, stop)).Database;
             await SetUrlsAsync(database.Variable, objects, config, stop);
         }
 
@@ -153,14 +153,14 @@ internal sealed class DatabaseProvisioner(ReleaseContext context, ReleaseLock he
     }
 
     private static async Task<DatabasePlan> PlanAsync(
-        AppStore store, AppDatabase declared, AppVersion? current, CancellationToken stop)
+        AppStore store, AppDatabase declared, AppVersion? current, bool changesCode, CancellationToken stop)
     {
         var claimKey = store.KeyOf(PersistentVolumeClaim.Resource, declared.Claim);
         var claim = (await store.FindOwnAsync(claimKey, stop))?.ToDocument();
         var server = await DatabaseDriver.FindAsync(store, declared.Name, stop);
         var released = AppDatabase.Find(current, declared.Engine) is { IsExternal: false } own ? own.On(claim) : null;
         var wanted = declared.On(claim);
-        var edit = new DatabaseEdit(released?.Spec, wanted.Spec);
+        var edit = new DatabaseEdit(released?.Spec, wanted.Spec) { ChangesCode = changesCode };
         return new(wanted with { Spec = edit.ApplyTo(server).Spec }, edit, server, claim);
     }
 

@@ -112,6 +112,23 @@ public sealed class DatabaseReleaseTests
     }
 
     [Fact]
+    public async Task Only_a_deploy_undoes_the_conversion_of_an_interrupted_one()
+    {
+        await DeployAsync("one", "size: 1Gi");
+        _rig.Patch($$"""metadata: {annotations: { {{DatabaseEdit.UndoAnnotation}}: '{"replicas":[null,"3"]}'} }""");
+        await PatchAsync("replicas: 3");
+        var before = Workloads();
+        Assert.Equal(3, before.Count);
+
+        await AppChanges.ConfigureAsync(Releaser, [("A", "1")], Stop);
+        await AppChanges.ConfigureAsync(Releaser, [("A", "2")], Stop);
+        Assert.Equal(before, Workloads());
+
+        await DeployAsync("two", "size: 1Gi");
+        Assert.Null(Spec.Replicas);
+    }
+
+    [Fact]
     public async Task A_released_setting_stays_until_the_file_drops_it()
     {
         await DeployAsync("one", "size: 1Gi");
