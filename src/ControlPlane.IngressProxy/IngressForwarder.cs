@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Threading.RateLimiting;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.IngressProxy.Certificates;
 using ControlPlane.IngressProxy.Messages;
@@ -24,6 +25,7 @@ internal sealed class IngressForwarder : IDisposable
 
     private static readonly string IdleMessage = $"no data moved for {ProxyLimits.IdleTimeout.TotalMinutes} minutes";
 
+    private readonly ConcurrencyLimiter _bodyLimiter = BodyStart.CreateLimiter();
     private readonly UpstreamConnectionPool _pool;
     private readonly EndpointHealth _health;
     private readonly Http2Forwarder _http2;
@@ -91,12 +93,17 @@ internal sealed class IngressForwarder : IDisposable
             if (isGone) context.Abort();
             else await FailAsync(context, request, 504, IdleMessage);
         }
+        finally
+        {
+            request?.ReleaseBodyStart();
+        }
 
         if (request is not null) _recorder.OnEnded(context, request);
     }
 
     public void Dispose()
     {
+        _bodyLimiter.Dispose();
         _pool.Dispose();
         _http2.Dispose();
         Rules.Dispose();
@@ -198,7 +205,9 @@ internal sealed class IngressForwarder : IDisposable
     private Task<Exception?> SendAsync(
         HttpContext context, ProxiedRequest request, UpstreamAttempt attempt, bool isHttp2)
     {
-        if (isHttp2 || IsGrpc(context.Request)) return _http2.SendAsync(context, request, attempt.Endpoint);
+        // The Service may switch to HTTP/2 between attempts. That path would omit the buffered start of the body.
+        var usesHttp2 = request.BodyStart is null && (isHttp2 || IsGrpc(context.Request));
+        if (usesHttp2) return _http2.SendAsync(context, request, attempt.Endpoint);
         return request is { IsChunked: true, App: not null }
             ? SendStreamedAsync(context, request, attempt) : SendHttp1Async(context, request, attempt);
     }
@@ -206,12 +215,12 @@ internal sealed class IngressForwarder : IDisposable
     private async Task<Exception?> SendStreamedAsync(
         HttpContext context, ProxiedRequest request, UpstreamAttempt attempt)
     {
-        if (request.BodyStart is null) await StreamedBody.BufferAsync(context, request, _time);
+        if (request.BodyStart is null) await request.BufferAsync(context.Request.Body, _bodyLimiter, _time);
         bool isRejected;
         try
         {
             isRejected = request.IsChunked
-                && await StreamedBody.RequiresLengthAsync(attempt.Endpoint, request, _time, context.RequestAborted);
+                && await WsgiServers.MatchesAsync(attempt, request, _pool, _time, context.RequestAborted);
         }
         catch (HttpRequestException unanswered)
         {
@@ -219,7 +228,7 @@ internal sealed class IngressForwarder : IDisposable
         }
 
         if (!isRejected) return await SendHttp1Async(context, request, attempt);
-        await FailAsync(context, request, 411, StreamedBody.LengthRequiredMessage);
+        await FailAsync(context, request, 411, WsgiServers.LengthRequiredMessage);
         return null;
     }
 
@@ -243,6 +252,7 @@ internal sealed class IngressForwarder : IDisposable
             try
             {
                 isReusable = await exchange.RunAsync();
+                if (request.App is not null) WsgiServers.Observe(attempt, exchange.Response!);
                 return null;
             }
             catch (Exception error) when (error is SocketException or InvalidDataException

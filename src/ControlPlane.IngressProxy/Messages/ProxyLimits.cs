@@ -18,6 +18,12 @@ internal static class ProxyLimits
     /// <summary>An app gets a streamed request body of up to this size with its length.</summary>
     public const int BufferedBodyMaxBytes = 1024 * 1024;
 
+    /// <summary>Such a body needs a permit to be buffered beyond this size.</summary>
+    public const int SmallBodyMaxBytes = 64 * 1024;
+
+    /// <summary>The number of those permits. One HTTP/2 connection alone could make the proxy hold 100 MiB.</summary>
+    public const int LargeBodiesMax = 128;
+
     /// <summary>How long the proxy waits for the end of such a body. It delays the start of a duplex stream.</summary>
     public static readonly TimeSpan BufferingTimeout = TimeSpan.FromSeconds(2);
 

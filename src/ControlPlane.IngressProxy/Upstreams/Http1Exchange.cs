@@ -32,6 +32,9 @@ internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request,
     /// <summary>Whether the pod has sent at least one byte.</summary>
     public bool HasResponse { get; private set; }
 
+    /// <summary>The head of the final response, or null before it has arrived.</summary>
+    public PodResponse? Response { get; private set; }
+
     /// <returns>Whether the connection can carry another request.</returns>
     /// <exception cref="BadHttpRequestException">The client's body is malformed or incomplete.</exception>
     /// <exception cref="OperationCanceledException">The client is gone, or nothing moved for too long.</exception>
@@ -46,7 +49,7 @@ internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request,
         bool keepsAlive;
         try
         {
-            var response = await ReadFinalHeadAsync();
+            var response = Response = await ReadFinalHeadAsync();
             if (response.Status == 101)
             {
                 await upload;
@@ -166,10 +169,10 @@ internal sealed class Http1Exchange(HttpContext context, ProxiedRequest request,
             while (true)
             {
                 var free = buffer.AsMemory(ChunkHeaderSizeBytes..^2);
-                var count = await (request.BodyStart ?? source).ReadAsync(free, _stop.Token);
+                var count = await (request.BodyStart?.Content ?? source).ReadAsync(free, _stop.Token);
                 if (count == 0 && request.BodyStart is not null)
                 {
-                    request.BodyStart = null;
+                    request.ReleaseBodyStart();
                     continue;
                 }
 

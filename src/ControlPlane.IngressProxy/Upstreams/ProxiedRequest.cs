@@ -1,7 +1,6 @@
-using System.Buffers;
 using System.Globalization;
-using System.IO.Pipelines;
 using System.Net;
+using System.Threading.RateLimiting;
 using ControlPlane.IngressProxy.Messages;
 using ControlPlane.IngressProxy.Traffic;
 using Microsoft.AspNetCore.Http;
@@ -49,7 +48,7 @@ internal sealed class ProxiedRequest
     public bool IsChunked { get; private set; }
 
     /// <summary>The bytes of the body that the proxy has read and not yet sent, or null.</summary>
-    public Stream? BodyStart { get; set; }
+    public BodyStart? BodyStart { get; private set; }
 
     /// <summary>The Service to which the request was routed, or null.</summary>
     public string? ServiceUid { get; set; }
@@ -84,16 +83,25 @@ internal sealed class ProxiedRequest
     /// <summary>Canceled when an HTTP/1 client has closed its sending side.</summary>
     public CancellationToken InputClosed { get; }
 
-    /// <param name="isComplete">Whether the bytes are the whole body.</param>
-    public void SetBodyStart(ReadOnlyMemory<byte> bytes, bool isComplete)
+    /// <summary>Reads the start of a chunked body, and sets its length if that is all of it.</summary>
+    /// <exception cref="BadHttpRequestException">The body is malformed or incomplete.</exception>
+    public async Task BufferAsync(Stream body, RateLimiter limiter, TimeProvider time)
     {
-        BodyStart = PipeReader.Create(new ReadOnlySequence<byte>(bytes)).AsStream();
+        BodyStart = new BodyStart();
+        await BodyStart.FillAsync(body, limiter, time);
 
         // Kestrel has sent its own 100.
         Headers.Remove("Expect");
-        if (!isComplete) return;
+        if (BodyStart.BodyLength is not { } length) return;
         IsChunked = false;
-        Headers.Add(("Content-Length", bytes.Length.ToString(CultureInfo.InvariantCulture)));
+        Headers.Add(("Content-Length", length.ToString(CultureInfo.InvariantCulture)));
+    }
+
+    /// <summary>Frees <see cref="BodyStart"/>, once it is sent or the request has ended.</summary>
+    public void ReleaseBodyStart()
+    {
+        BodyStart?.Dispose();
+        BodyStart = null;
     }
 
     private string ReadHttp1(string head)

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.IngressProxy.Traffic;
@@ -17,6 +18,9 @@ internal sealed class Upstream(IPEndPoint[] ready, IPEndPoint[] terminating, boo
     public bool IsHttp2 => isHttp2;
 
     public bool HasReadyEndpoints => ready.Length > 0;
+
+    /// <summary>The set of endpoints that run none of the <see cref="WsgiServers"/>, as far as known.</summary>
+    public ConcurrentDictionary<IPEndPoint, bool> ChunkedReaders { get; } = new(concurrencyLevel: 1, capacity: 1);
 
     /// <summary>The UIDs of the ready endpoints' pods.</summary>
     public string[] ReadyPods { get; private init; } = [];

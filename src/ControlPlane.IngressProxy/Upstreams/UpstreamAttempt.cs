@@ -16,6 +16,11 @@ internal sealed class UpstreamAttempt(
     /// <summary>Whether the pod's host has failed to acknowledge the request.</summary>
     public bool IsSilent { get; private set; }
 
+    /// <summary>Whether the pod is known to run none of the <see cref="WsgiServers"/>.</summary>
+    public bool ReadsChunkedBodies => upstream.ChunkedReaders.ContainsKey(Endpoint);
+
+    public void MarkReadsChunkedBodies() => upstream.ChunkedReaders[Endpoint] = true;
+
     /// <summary>For <see cref="SilenceWatch"/>. Returns whether another pod can serve the request.</summary>
     public bool OnSilent()
     {

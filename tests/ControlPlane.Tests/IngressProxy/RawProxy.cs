@@ -33,7 +33,7 @@ internal sealed class RawProxy : IAsyncDisposable
     public IngressListener Listener { get; }
 
     /// <summary>Makes the pod that of the app <c>shop</c>, whose Service has the UID <c>shop</c>.</summary>
-    public void ServeApp(string? appProtocol = null)
+    public void ServeApp(string? appProtocol = null, int? podPort = null)
     {
         var service = IngressProxyTests.ServiceOf("one", 1);
         var labels = ImmutableDictionary<string, string>.Empty.Add(AppLabels.App, "shop");
@@ -43,7 +43,7 @@ internal sealed class RawProxy : IAsyncDisposable
             Spec = new() { Ports = [new() { Port = 80, AppProtocol = appProtocol }] },
         };
         var claims = IngressClaims.Of([IngressProxyTests.IngressOf("one", null, "/", 1)], [], []);
-        Forwarder.Routes = new(claims, [service], [IngressProxyTests.SliceOf("one", 1, PodPort)]);
+        Forwarder.Routes = new(claims, [service], [IngressProxyTests.SliceOf("one", 1, podPort ?? PodPort)]);
     }
 
     /// <summary>Opens a connection to the proxy and sends these bytes.</summary>

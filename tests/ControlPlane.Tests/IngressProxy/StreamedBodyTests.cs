@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Harness;
 using ControlPlane.IngressProxy.Messages;
@@ -65,6 +66,61 @@ public sealed class StreamedBodyTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_pod_whose_response_has_ruled_out_WSGI_gets_no_probe()
+    {
+        var body = BodyOf(ProxyLimits.BufferedBodyMaxBytes + 1);
+        var client = await VisitAsync("200 OK");
+        await client.SendAsync($"{Post}\r\n{Chunked(body)}");
+        using var pod = await RawPeer.AcceptAsync(_proxy.Pod);
+        var head = await pod.ReadHeadAsync();
+        Assert.StartsWith("POST /files ", head);
+        Assert.Equal(body, await pod.ReadBodyAsync(head));
+    }
+
+    [Theory]
+    [InlineData("200 OK\r\nServer: gunicorn")]
+    [InlineData("400 Bad Request")]
+    public async Task A_response_that_Gunicorn_may_have_sent_rules_nothing_out(string response)
+    {
+        var client = await VisitAsync(response);
+        await client.SendAsync($"{Post}\r\n{Chunked(BodyOf(ProxyLimits.BufferedBodyMaxBytes + 1))}");
+        await RespondToProbeAsync("gunicorn");
+        Assert.StartsWith("HTTP/1.1 411", await client.ReadHeadAsync());
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("no HEAD here\r\n")]
+    public async Task A_server_that_cannot_handle_the_probe_still_gets_the_body(string response)
+    {
+        var body = BodyOf(ProxyLimits.BufferedBodyMaxBytes + 1);
+        await _proxy.SendAsync($"{Post}\r\n{Chunked(body)}");
+        using (var probed = await RawPeer.AcceptAsync(_proxy.Pod))
+        {
+            await probed.ReadHeadAsync();
+            await probed.SendAsync(response);
+        }
+
+        using var pod = await RawPeer.AcceptAsync(_proxy.Pod);
+        Assert.Equal(body, await pod.ReadBodyAsync(await pod.ReadHeadAsync()));
+    }
+
+    [Fact]
+    public async Task A_retry_keeps_the_buffered_bytes_although_the_Service_has_switched_to_HTTP2()
+    {
+        using var other = new TcpListener(IPAddress.Loopback, 0);
+        other.Start();
+        var body = BodyOf(ProxyLimits.BufferedBodyMaxBytes + 1);
+        var (_, probed, _) = await _proxy.ForwardAsync($"{Post}\r\n{Chunked(body)}");
+        _proxy.ServeApp("h2c", ((IPEndPoint)other.LocalEndpoint).Port);
+        probed.Socket.Close(timeout: 0);
+
+        await RespondToProbeAsync("nginx", other);
+        using var pod = await RawPeer.AcceptAsync(other);
+        Assert.Equal(body, await pod.ReadBodyAsync(await pod.ReadHeadAsync()));
+    }
+
+    [Fact]
     public async Task A_slow_body_is_streamed_after_the_timeout()
     {
         var client = await _proxy.SendAsync($"{Post}Expect: 100-continue\r\n\r\n1\r\na\r\n");
@@ -103,9 +159,17 @@ public sealed class StreamedBodyTests : IAsyncDisposable
     private static string Chunked(string body) =>
         string.Concat(body.Chunk(50_000).Select(chunk => $"{chunk.Length:x}\r\n{new string(chunk)}\r\n")) + "0\r\n\r\n";
 
-    private async Task RespondToProbeAsync(string server)
+    private async Task<RawPeer> VisitAsync(string response)
     {
-        using var pod = await RawPeer.AcceptAsync(_proxy.Pod);
+        var (client, pod, _) = await _proxy.ForwardAsync("GET / HTTP/1.1\r\nHost: a.test\r\n\r\n");
+        await pod.SendAsync($"HTTP/1.1 {response}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+        await client.ReadHeadAsync();
+        return client;
+    }
+
+    private async Task RespondToProbeAsync(string server, TcpListener? listener = null)
+    {
+        using var pod = await RawPeer.AcceptAsync(listener ?? _proxy.Pod);
         Assert.StartsWith("HEAD / HTTP/1.1\r\nHost: a.test\r\n", await pod.ReadHeadAsync());
         await pod.SendAsync($"HTTP/1.1 404 Not Found\r\nServer: {server}\r\n\r\n");
     }
