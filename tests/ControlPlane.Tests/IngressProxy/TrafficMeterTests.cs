@@ -60,6 +60,15 @@ public sealed class TrafficMeterTests
         Assert.Equal(new(9, 2, 848, 848), Read(report));
     }
 
+    [Fact]
+    public void A_reader_of_the_coarse_buckets_finds_the_counts_and_no_latency()
+    {
+        var meter = new TrafficMeter(_time);
+        meter.Record("shop", 502, TimeSpan.FromMilliseconds(100));
+        var fields = meter.Report().Split('\n')[1].Split(' ');
+        Assert.Equal(["1", "1"], fields.Where(field => uint.TryParse(field, out _)));
+    }
+
     private ServiceTraffic? Read(params string[] reports) =>
         ServiceTraffic.Of("shop", reports.Select(LeaseOf), _time.GetUtcNow());
 

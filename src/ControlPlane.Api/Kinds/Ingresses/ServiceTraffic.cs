@@ -71,8 +71,13 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
     }
 
     /// <summary>Returns the value of <see cref="Annotation"/>.</summary>
-    public static string Format(DateTimeOffset now, IEnumerable<KeyValuePair<string, long[]>> rows) => string.Join(
-        '\n', rows.Select(row => $"{row.Key} {string.Join(' ', row.Value)}").Prepend($"{now.ToUnixTimeSeconds()}"));
+    public static string Format(DateTimeOffset now, IEnumerable<KeyValuePair<string, long[]>> rows)
+    {
+        // With commas, a reader that expects the coarse buckets shows no latency instead of a wrong one.
+        var lines = rows.Select(row => $"{row.Key} {row.Value[RequestsIndex]} {row.Value[ErrorsIndex]} "
+            + string.Join(',', row.Value[FirstBucketIndex..]));
+        return string.Join('\n', lines.Prepend($"{now.ToUnixTimeSeconds()}"));
+    }
 
     /// <param name="leases">Those of the proxies' namespace.</param>
     /// <returns>Null if no proxy publishes its counts.</returns>
@@ -138,7 +143,7 @@ internal sealed record ServiceTraffic(long Requests, long Errors, long? MedianMi
             if (now.ToUnixTimeSeconds() - CountOf(lines[0]) > Window.TotalSeconds) continue;
             foreach (var line in lines.Skip(1).Where(line => line.StartsWith(prefix, StringComparison.Ordinal)))
             {
-                var fields = line.Split(' ');
+                var fields = line.Split(' ', ',');
                 if (!sums.TryGetValue(fields[0], out var sum)) sums[fields[0]] = sum = new long[RowLength];
                 var row = Array.ConvertAll(fields[1..], CountOf);
                 if (row.Length < RowLength) row = FromCoarse(row);
