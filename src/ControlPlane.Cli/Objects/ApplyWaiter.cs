@@ -74,6 +74,10 @@ internal sealed class ApplyWaiter(Cluster cluster, Terminal terminal, ResourceOb
         }
     }
 
+    /// <summary>Requests that failed before the write say nothing about it, and it may be their fix.</summary>
+    public static bool IsWaitedFor(ReportedProblem problem) =>
+        ProblemOutput.NeedsAttention(problem) && !TrafficProblems.IsSymptom(problem.Symptom);
+
     // A poll could miss the end of a Job that its TTL deletes at once.
     private static async Task WatchAsync(
         Cluster cluster, Terminal terminal, List<ApplyWaiter> siblings, CancellationToken cancellationToken)
@@ -134,7 +138,7 @@ internal sealed class ApplyWaiter(Cluster cluster, Terminal terminal, ResourceOb
     // Combines the object's status with the cluster's verdict.
     private ObjectReadiness Resolve(ObjectReadiness readiness, TimeSpan waited) => readiness.State switch
     {
-        ReadinessState.Undetermined or ReadinessState.Unreported when _problems.Any(ProblemOutput.NeedsAttention) =>
+        ReadinessState.Undetermined or ReadinessState.Unreported when _problems.Any(IsWaitedFor) =>
             new(ReadinessState.Progressing, "has a problem"),
         ReadinessState.Ready when readiness.IsServing && _problems.Any(IsOwnFault) =>
             new(ReadinessState.Progressing, "has a problem"),

@@ -15,7 +15,12 @@ internal static class TrafficProblems
     private const int ErrorPercentMin = 5;
     private const int AbandonedPercentMin = 20;
 
+    private const string Stopped = "is stopped, but has visitors", Failing = "has a high error rate", Slow = "is slow";
+
     private static readonly string InWindow = $"in the last {ServiceTraffic.Window.TotalMinutes} minutes";
+
+    /// <summary>Returns whether a symptom is one of past requests, which outlasts its cause by the window.</summary>
+    public static bool IsSymptom(string symptom) => symptom is Stopped or Failing or Slow;
 
     public static IEnumerable<ClusterProblem> Of(ClusterSnapshot cluster, ServiceProblems services)
     {
@@ -34,7 +39,7 @@ internal static class TrafficProblems
 
                 var cause = $"It has no pods, and {traffic.Errors} requests failed {InWindow}.";
                 var start = StartCommand(item, services.WorkloadsOf(service).First());
-                yield return ProblemOf(item, ProblemRank.ServiceDown, "is stopped, but has visitors", cause, start);
+                yield return ProblemOf(item, ProblemRank.ServiceDown, Stopped, cause, start);
             }
             else if (SymptomOf(traffic) is var (what, reason))
             {
@@ -77,11 +82,11 @@ internal static class TrafficProblems
     {
         if (Reaches(traffic.Errors, ErrorPercentMin))
         {
-            return ("has a high error rate", $"{traffic.Errors} of {traffic.Requests} requests failed {InWindow}.");
+            return (Failing, $"{traffic.Errors} of {traffic.Requests} requests failed {InWindow}.");
         }
 
         if (!Reaches(traffic.Abandoned, AbandonedPercentMin)) return null;
-        return ("is slow", $"Visitors gave up on {traffic.Abandoned} of {traffic.Requests} requests {InWindow}, "
+        return (Slow, $"Visitors gave up on {traffic.Abandoned} of {traffic.Requests} requests {InWindow}, "
             + $"after {ServiceTraffic.LongWait.TotalSeconds} s or more without a response.");
 
         bool Reaches(long count, int percent) => count >= RequestsMin && count * 100 >= traffic.Requests * percent;

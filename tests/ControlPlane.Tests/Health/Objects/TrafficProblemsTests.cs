@@ -1,4 +1,6 @@
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.ApiServer.Live;
+using ControlPlane.Cli.Objects;
 using ControlPlane.Health.Objects;
 
 namespace ControlPlane.Tests.Health.Objects;
@@ -49,6 +51,19 @@ public sealed class TrafficProblemsTests
             $"annotations: {{{annotations}}}");
         var health = AppHealth.Of(Cluster, "ns", "shop");
         Assert.Equal(("stopped", command), (health.State, health.Problems.SingleOrDefault()?.Command));
+    }
+
+    [Theory]
+    [InlineData(1, 60, 0)]
+    [InlineData(0, 60, 0)]
+    [InlineData(1, 0, 60)]
+    public void Applying_a_fix_does_not_wait_until_past_requests_are_forgotten(int replicas, int errors, int abandoned)
+    {
+        Visit(AddSite(replicas, "labels: {}"), requests: 60, errors, abandoned);
+        var symptom = Assert.Single(Cluster.Problems).What;
+        var problem = new ReportedProblem("", ReportedProblem.Error, "ns", "", symptom, "", null, "", null, null, null);
+        Assert.False(ApplyWaiter.IsWaitedFor(problem));
+        Assert.True(ApplyWaiter.IsWaitedFor(problem with { Symptom = "has no endpoints" }));
     }
 
     private ResourceObject AddSite(int replicas, string labels)
