@@ -65,6 +65,8 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
     }
 
     [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "visitors")]
     public async Task An_agent_restart_a_lost_leader_a_short_hang_and_a_mass_partition_keep_the_original_pods()
     {
         await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "24s" };
@@ -105,6 +107,8 @@ public sealed class EarlyReplacementTests(ITestOutputHelper output)
     }
 
     [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "visitors")]
     public async Task An_agent_uses_one_server_and_does_not_look_lost_when_its_server_is_paused_or_killed()
     {
         await using var pool = new MachinePool { ServerCount = 3, NodeGracePeriod = "16s" };

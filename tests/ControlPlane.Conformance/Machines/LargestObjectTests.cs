@@ -28,6 +28,8 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
     public Task The_largest_network_objects_of_one_team_do_not_stop_another() => GrowAsync("network");
 
     [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "growth")]
     public Task The_largest_pods_of_one_team_do_not_stop_another() => GrowAsync("pods");
 
     [SlowFact]
@@ -41,6 +43,8 @@ public sealed class LargestObjectTests(ITestOutputHelper output) : IAsyncDisposa
     public Task The_largest_jobs_of_one_team_do_not_stop_another() => GrowAsync("jobs");
 
     [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "growth")]
     public Task The_largest_other_objects_of_one_team_do_not_stop_another() => GrowAsync("others");
 
     private async Task GrowAsync(string kinds)

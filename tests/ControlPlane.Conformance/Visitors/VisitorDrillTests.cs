@@ -11,6 +11,8 @@ public sealed class VisitorDrillTests(VisitedCluster cluster, ITestOutputHelper 
     private readonly VisitorDrill _drill = new(cluster, output);
 
     [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "visitors")]
     public Task A_followers_peer_port_is_cut() =>
         DrillAsync(new((host, isCut) => host.SetPeerPortAsync(!isCut)) { RollsOut = true });
 
