@@ -2,7 +2,6 @@ using ControlPlane.Builds.Planning;
 using ControlPlane.Builds.Recipes;
 using ControlPlane.Cli.Jobs;
 using ControlPlane.Harness;
-using ControlPlane.Harness.Images;
 
 namespace ControlPlane.Tests.Cli.Jobs;
 
@@ -15,7 +14,7 @@ public sealed class JobRecipeTests : IDisposable
     [Fact]
     public async Task A_Conda_job_gets_the_variables_of_its_file_and_of_its_packages_unless_it_sets_them()
     {
-        Assert.SkipWhen(TestImage.FindBinary("micromamba") is null, "micromamba is not installed");
+        Assert.SkipWhen(Launcher.Find("micromamba") is null, "micromamba is not installed");
         var plan = Plan(hasGpus: false, ("environment.yml", "dependencies: []\nvariables: {SPLIT: test, SEED: '1'}"));
         var script = $$"""
             export HOME=$PWD/home TMPDIR=$PWD/tmp BASE_IMAGE=base MAMBA_OFFLINE=true
