@@ -19,7 +19,7 @@ internal static class UpgradeApproval
         Description = "Upgrade although existing work is affected. Without it, setup lists the effects and stops.",
     };
 
-    /// <summary>Returns the effects that were accepted. The upgrade of a further server has none.</summary>
+    /// <summary>Returns the effects to print. The upgrade of a further server has none.</summary>
     /// <exception cref="UserException">The cluster is too old to roll, or its work would be affected.</exception>
     public static async Task<List<string>> RequireAsync(
         MemberListing listing, Cluster cluster, bool isAccepted, CancellationToken stop)
@@ -34,7 +34,8 @@ internal static class UpgradeApproval
         IReadOnlyList<Surveyed> servers, bool isAccepted, CancellationToken stop)
     {
         if (HasBegun(listing)) return [];
-        var findings = await UpgradeCheck.RunAsync(client, servers, stop);
+        var found = await UpgradeCheck.FindAsync(client, servers, stop);
+        var findings = found.Select(one => one.Finding);
         List<string> effects = [.. findings.SelectMany(one => (string[])[one.Problem, $"  before it: {one.Remedy}"])];
         if (await FindTooOldAsync(listing, client, stop) is { } part)
         {
@@ -43,7 +44,7 @@ internal static class UpgradeApproval
                 [.. StoppedSteps(), .. effects]);
         }
 
-        if (isAccepted || effects.Count == 0) return effects;
+        if (isAccepted || !found.Exists(one => one.NeedsApproval)) return effects;
         throw new UserException(
             $"the upgrade would affect existing work, so nothing was changed. To go on, add {Flag}", [.. effects]);
     }

@@ -14,7 +14,10 @@ internal static class FirstBackupsEffect
         "a local claim without a schedule is backed up nightly, starting within a day, and each backup has all the "
         + "data that is in it",
         "check that the backup storage has space for the retention, or annotate a claim with "
-        + $"{LocalVolumeAnnotations.BackupSchedule}={LocalVolumeAnnotations.NoSchedule}");
+        + $"{LocalVolumeAnnotations.BackupSchedule}={LocalVolumeAnnotations.NoSchedule}")
+    {
+        NeedsApproval = false,
+    };
 
     private static IEnumerable<string> Find(CheckedObjects all)
     {

@@ -9,7 +9,14 @@ namespace ControlPlane.Server.Migrations;
 /// <param name="Find">Names what is affected, such as <c>deployment shop/web</c>.</param>
 /// <param name="Effect">Worded to follow those names and a colon.</param>
 internal sealed record UpgradeEffect(
-    Func<ClusterSettings, bool> IsAhead, Func<CheckedObjects, IEnumerable<string>> Find, string Effect, string Remedy);
+    Func<ClusterSettings, bool> IsAhead, Func<CheckedObjects, IEnumerable<string>> Find, string Effect, string Remedy)
+{
+    /// <summary>False if it disturbs no work, so that <c>setup</c> prints it without stopping.</summary>
+    public bool NeedsApproval { get; init; } = true;
+}
+
+/// <summary>An <see cref="UpgradeEffect"/> that some of the cluster's objects will see.</summary>
+internal sealed record UpgradeFinding(Finding Finding, bool NeedsApproval);
 
 /// <summary>
 /// Lists what the upgrade to this release will cut off, evict or restart, and what will fail at its next start. It
@@ -36,6 +43,11 @@ internal static class UpgradeCheck
 
     /// <summary>Returns one warning for each effect that the cluster's objects will see.</summary>
     public static async Task<List<Finding>> RunAsync(
+        IResourceClient client, IReadOnlyList<Surveyed> servers, CancellationToken stop) =>
+        (await FindAsync(client, servers, stop)).ConvertAll(one => one.Finding);
+
+    /// <summary>Returns the same warnings as <see cref="RunAsync"/>, and which of them stop an upgrade.</summary>
+    public static async Task<List<UpgradeFinding>> FindAsync(
         IResourceClient client, IReadOnlyList<Surveyed> servers, CancellationToken stop)
     {
         var settings = await client.GetSettingsAsync(stop);
@@ -47,8 +59,9 @@ internal static class UpgradeCheck
                where effect.IsAhead(settings)
                let names = effect.Find(objects).Distinct().ToList()
                where names.Count > 0
-               select new Finding(DoctorCheck.Versions, IsError: false,
-                   $"the upgrade affects {Join(names)}: {effect.Effect}", effect.Remedy),
+               let problem = $"the upgrade affects {Join(names)}: {effect.Effect}"
+               let finding = new Finding(DoctorCheck.Versions, IsError: false, problem, effect.Remedy)
+               select new UpgradeFinding(finding, effect.NeedsApproval),
         ];
     }
 

@@ -182,7 +182,7 @@ public sealed class UpgradeCheckTests
     [InlineData("controlplane_server_setting{flag=\"volume-backup-to\"} 0\n"
         + "controlplane_backup_last_success_timestamp_seconds 0", false)]
     [InlineData("", false)]
-    public async Task The_size_of_the_first_backups_is_named_if_there_is_storage(string metrics, bool hasStorage)
+    public async Task Setup_prints_the_size_of_the_first_backups_without_stopping(string metrics, bool hasStorage)
     {
         StoreSettings(off: null);
         var source = $"driver: {StorageClass.Local}, volumeAttributes: {{{PersistentVolume.NodeAttribute}: a}}";
@@ -194,10 +194,13 @@ public sealed class UpgradeCheckTests
         StoreClaim("cache", "local", "1Ti", "annotations: {controlplane.dev/disposable: 'true'}");
         StoreClaim("uploads", "local", "1Ti", "labels: {controlplane.dev/app: shop}");
 
-        var findings = await UpgradeCheck.RunAsync(_api, [new Surveyed("server s", GivenSurvey.Page(metrics))], Stop);
+        var server = new Surveyed("server s", GivenSurvey.Page(metrics));
+        var listing = new MemberListing([], VersionFloor: VersionLevel.Previous);
+
+        var printed = await UpgradeApproval.RequireAsync(listing, _api, [server], isAccepted: false, Stop);
 
         const string Expected = "the upgrade affects claims of 11 GiB in all, ns/large (10 GiB), ns/small (1 GiB)";
-        Assert.Equal(hasStorage ? Expected : null, findings.SingleOrDefault()?.Problem.Split(':')[0]);
+        Assert.Equal(hasStorage ? Expected : null, printed.FirstOrDefault()?.Split(':')[0]);
 
         void StoreClaim(string name, string volume, string size, string metadata = "") =>
             Store($"PersistentVolumeClaim ns/{name} metadata: {{{metadata}}}, "
