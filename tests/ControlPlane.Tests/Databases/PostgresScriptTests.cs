@@ -23,6 +23,8 @@ public sealed class PostgresScriptTests : IDisposable
     public void Dispose() => _scratch.Dispose();
 
     [Fact(Explicit = true)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "databases")]
     public async Task An_upgrade_fails_if_a_refresh_takes_rows_from_a_view_and_plans_no_query_on_it()
     {
         var count = Find(DatabaseMemberScripts.UpgradeExport, @">""\$dump.counts"" <<'END'\n(.*?)\nEND");
@@ -55,6 +57,8 @@ public sealed class PostgresScriptTests : IDisposable
     }
 
     [Fact(Explicit = true)]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "databases")]
     public async Task The_data_from_before_an_earlier_import_expires_by_its_own_age()
     {
         var printed = await RunAsync($$"""
