@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using System.Threading.Channels;
 using ControlPlane.Agent.Lifecycle;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.PersistentVolumes;
@@ -35,8 +34,7 @@ internal sealed class VolumeManager : IAgentComponent
     private Dictionary<string, long> _orphansReportedAt = [];
 
     // One pending signal suffices, since each pass reads the whole cache.
-    private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(
-        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Signal _changes = new();
 
     /// <param name="directories">Null if the nodes are simulated.</param>
     public VolumeManager(
@@ -52,7 +50,7 @@ internal sealed class VolumeManager : IAgentComponent
         _directories = directories;
         _query = new(FieldSelector: PersistentVolume.NodeField + (nodes.Count == 1 ? $"={nodes.First()}" : "!="));
         _volumes = new(_client, PersistentVolume.Resource, _query, indexes: [], time: time, chance: random);
-        _volumes.OnChange(_ => _changes.Writer.TryWrite(true));
+        _volumes.OnChange(_ => _changes.Set());
     }
 
     public void Start()
@@ -75,8 +73,8 @@ internal sealed class VolumeManager : IAgentComponent
         {
             var delay = await SyncAsync(cancellationToken);
             await using var timer = delay is null ? null : _time.CreateTimer(
-                _ => _changes.Writer.TryWrite(true), null, delay.Value, Timeout.InfiniteTimeSpan);
-            await _changes.Reader.ReadAsync(cancellationToken);
+                _ => _changes.Set(), null, delay.Value, Timeout.InfiniteTimeSpan);
+            await _changes.WaitAsync(cancellationToken);
         }
     }
 

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using System.Threading.Channels;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.VolumeCopies;
@@ -39,7 +38,7 @@ internal sealed class VolumeCopyController : IController
     private readonly Dictionary<(GroupVersionKind Kind, string? Namespace), Running> _running = [];
 
     // One pending signal suffices, since each pass reads the whole cache.
-    private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(1);
+    private readonly Signal _changes = new();
 
     public VolumeCopyController(ControllerContext context, ApiServerHost api, BackupConfiguration backups,
         BackupOwnerRecord owners, BackupDirectories directories, VolumeBackupMetrics metrics)
@@ -94,8 +93,9 @@ internal sealed class VolumeCopyController : IController
                 var changedAt = settings is null ? null : _directories.ChangedAt(settings.Location);
                 _metrics.FailingArchives = _archiver.Start(tasks, settings, changedAt);
             });
-            while (await _changes.Reader.ReadAsync(stop))
+            while (true)
             {
+                await _changes.WaitAsync(stop);
                 await SyncAsync(tasks, stop);
                 await Task.Delay(PauseMin, _context.Time, stop);
             }
@@ -109,7 +109,7 @@ internal sealed class VolumeCopyController : IController
         }
     }
 
-    private void Wake() => _changes.Writer.TryWrite(true);
+    private void Wake() => _changes.Set();
 
     /// <returns>The state of the last location, which is that of volumes if they have one.</returns>
     private async Task<DirectoryState> UpdateDirectoriesAsync(CancellationToken stop)

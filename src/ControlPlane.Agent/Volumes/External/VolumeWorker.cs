@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Threading.Channels;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Plugins;
 using ControlPlane.Agent.Pods;
@@ -36,8 +35,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
         one => one.Target, one => new Consumer(one) { IsReady = one.BootId == Boot.Id }));
 
     // One pending signal suffices, since each round reads all consumers.
-    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
-        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Signal _wake = new();
 
     private readonly Retry _release = new();
     private readonly Retry _check = new();
@@ -54,7 +52,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
 
     public bool Serves(string podUid) => _consumers.Values.Any(one => one.Publication.PodUid == podUid);
 
-    private void Wake() => _wake.Writer.TryWrite(true);
+    private void Wake() => _wake.Set();
 
     /// <inheritdoc cref="ExternalVolumes.Require"/>
     public string Require(MountRequest request)
@@ -81,7 +79,7 @@ internal sealed class VolumeWorker(MountJournal journal, IMounter mounter, Volum
     public async Task WaitAsync(CancellationToken cancellationToken)
     {
         await using var timer = context.Time.CreateTimer(_ => Wake(), null, PollInterval, Timeout.InfiniteTimeSpan);
-        await _wake.Reader.ReadAsync(cancellationToken);
+        await _wake.WaitAsync(cancellationToken);
     }
 
     /// <summary>Runs one round. Not reentrant.</summary>
