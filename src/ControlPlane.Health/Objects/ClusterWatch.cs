@@ -163,8 +163,19 @@ internal sealed class ClusterWatch
 
             await Task.WhenAll(_watched.Values).WaitAsync(stopping);
             ReadServer();
+            ReleaseOutdatedSnapshot();
             _listed.TrySetResult();
             await _time.WaitForRoundAsync(DiscoveryInterval, stopping);
+        }
+    }
+
+    // The next reader would replace it. Until then, it would keep every object that has been deleted since.
+    private void ReleaseOutdatedSnapshot()
+    {
+        lock (_snapshotLock)
+        {
+            var isOutdated = Volatile.Read(ref _version) != _snapshotVersion;
+            if (isOutdated && Stopwatch.GetTimestamp() >= _cooldownUntil) _snapshot = null;
         }
     }
 
