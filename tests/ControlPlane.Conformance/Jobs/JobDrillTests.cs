@@ -122,7 +122,9 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
         var later = await _cluster.RunAsync("controlplane job list; controlplane job logs -f train", exitCode: 3);
         Assert.Contains("task 0 exited with code 3 (node machine-1)", later.Output);
         var resumed = await _cluster.RunAsync("controlplane job retry train; controlplane job fetch train");
-        Assert.Contains("which are incomplete: weights (9", resumed.Error);
+        Assert.Contains("it resumes from the files of its run", resumed.Error);
+        var weights = await _cluster.RunAsync("find results/train -name weights -printf %s");
+        Assert.Equal($"{9 << 20}", weights.Output.Trim());
 
         var printed = await _cluster.RunAsync($"{run} --name nightly -o json -- sh -c 'hostname >/output/host'");
         var job = JsonNode.Parse(printed.Output).Items("items").Single();
