@@ -12,7 +12,7 @@ internal sealed class TransferSocket(WebSocket socket)
 {
     public const string Probe = "probe", Export = "export", Import = "import", Digest = "digest";
 
-    /// <summary>An export as of one moment, for which the agent may pause the writers. Since release 0.8.</summary>
+    /// <summary>An export as of one moment, for which the agent may pause the writers.</summary>
     public const string ExportMoment = "export-moment";
 
     /// <summary>Marks an exec session as a backup hook, of which a container runs one at a time.</summary>

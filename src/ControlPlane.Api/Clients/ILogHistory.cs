@@ -91,7 +91,7 @@ internal sealed record HistoryLine(DateTimeOffset Time, HistoryKind Kind, string
 
     /// <summary>
     /// In <see cref="HistoryKind.Start"/>, how many <see cref="HistoryKind.MissingNode"/> notices follow if no agent
-    /// responds. Null from a server of 0.5.
+    /// responds.
     /// </summary>
     public int? AgentCount { get; init; }
 

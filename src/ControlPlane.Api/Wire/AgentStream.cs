@@ -53,7 +53,7 @@ public sealed record AgentStreamMessage
 
     /// <summary>
     /// With <see cref="OpenLog"/>, the number of chunks that the agent may send at first. It may send half as many more
-    /// for each <see cref="WindowUpdate"/>. Agents of release 0.2 and earlier ignore both.
+    /// for each <see cref="WindowUpdate"/>.
     /// </summary>
     public int? Window { get; init; }
 
@@ -84,7 +84,7 @@ public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false
     /// <summary>Whether the agent has no stream to the other servers, which reach it through this one.</summary>
     public bool IsOnlyStream { get; init; }
 
-    /// <summary>A random ID of the agent's process. Null before release 0.7.</summary>
+    /// <summary>A random ID of the agent's process.</summary>
     [JsonInclude]
     internal string? Instance { get; init; }
 }

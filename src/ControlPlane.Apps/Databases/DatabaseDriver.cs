@@ -138,8 +138,7 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
         Report(database, result);
     }
 
-    // Needed below level 8. After a failed upgrade, applying a manifest without an image would not remove the one of
-    // that attempt.
+    // After a failed upgrade, applying a manifest without an image would not remove the one of that attempt.
     private async Task ResetVersionAsync(DatabaseServer before)
     {
         var server = await Store.Client.GetAsync<DatabaseServer>(Store.Namespace, before.Metadata.Name, stop);
@@ -173,7 +172,7 @@ internal sealed class DatabaseDriver(ReleaseContext context, ReleaseLock held, C
             var swapsClaims = request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade;
             if (swapsClaims && status.AppliedSpec is not null && database.Engine == DatabaseEngine.Postgres)
             {
-                // From version level 8 on, the controller changes the spec once the data has that version.
+                // The controller changes the spec once the data has that version.
                 var targeted = spec.Request with { Version = database.Version, Image = database.Spec.Image };
                 spec = spec with { Request = targeted };
             }
