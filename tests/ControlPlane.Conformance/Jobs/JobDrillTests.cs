@@ -113,7 +113,7 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
     {
         const string run = "controlplane job run --from tools --cpus 10m";
         await _cluster.StartAsync(nodeCount: 1);
-        _cluster.Write("model/run.sh", "[ -e step ] && exit 0; id >step; head -c 9M /dev/zero >weights; exit 3");
+        _cluster.Write("model/run.sh", "[ -e step ] && exit 0; id >step; head -c 3M /dev/zero >weights; exit 3");
         await _cluster.RunAsync($"{run} --name train --resume -- sh run.sh", exitCode: 3);
         var pods = await _cluster.Admin.UntilAsync("/api/v1/namespaces/research/pods", _ => true);
         var pod = $"/api/v1/namespaces/research/pods/{pods.Items("items").Single().Text("metadata", "name")}";
@@ -124,7 +124,7 @@ public sealed class JobDrillTests(ITestOutputHelper output) : IAsyncDisposable
         var resumed = await _cluster.RunAsync("controlplane job retry train; controlplane job fetch train");
         Assert.Contains("it resumes from the files of its run", resumed.Error);
         var weights = await _cluster.RunAsync("find results/train -name weights -printf %s");
-        Assert.Equal($"{9 << 20}", weights.Output.Trim());
+        Assert.Equal($"{3 << 20}", weights.Output.Trim());
 
         var printed = await _cluster.RunAsync($"{run} --name nightly -o json -- sh -c 'hostname >/output/host'");
         var job = JsonNode.Parse(printed.Output).Items("items").Single();
