@@ -33,7 +33,7 @@ internal sealed record AppHealth(IReadOnlyList<ClusterProblem> Problems)
             IsUnknown = cluster.UnwatchedProblems.Any(problem => problem.ConcernsAll)
                 || !cluster.May(new("list", Pod.Resource, @namespace)),
             IsStopped = cluster.Find(new ResourceKey(Deployment.Resource, @namespace, $"{app}-web")) is
-                { View: Deployment { Replicas: 0 } } web && AppProblems.AppOf(web) == app,
+            { View: Deployment { Replicas: 0 } } web && AppProblems.AppOf(web) == app,
         };
 
     private static bool IsFailureBesidesService(ClusterProblem problem) =>
