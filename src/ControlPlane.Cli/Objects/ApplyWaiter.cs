@@ -74,7 +74,7 @@ internal sealed class ApplyWaiter(Cluster cluster, Terminal terminal, ResourceOb
         }
     }
 
-    /// <summary>Requests that failed before the write say nothing about it, and it may be their fix.</summary>
+    /// <summary>Requests that failed before the write are no evidence against it, and it may fix them.</summary>
     public static bool IsWaitedFor(ReportedProblem problem) =>
         ProblemOutput.NeedsAttention(problem) && !TrafficProblems.IsSymptom(problem.Symptom);
 
