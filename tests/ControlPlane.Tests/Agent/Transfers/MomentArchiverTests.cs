@@ -13,6 +13,7 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
     private readonly Scratch _scratch = new();
     private BinaryProcess? _writer;
     private Action? _beforePause;
+    private Action<ProcessPause>? _onPaused;
     private TimeSpan _pauseLimit = VolumeWriters.PauseMax;
     private TimeSpan _longestPause;
     private long _stagingBytes = long.MaxValue;
@@ -34,7 +35,12 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
         var clock = Stopwatch.StartNew();
         int[] leaders = _writer is null ? [] : [_writer.Id];
         using var pause = new ProcessPause(() => ProcessTable.FindMembers(leaders, []), _pauseLimit);
-        if (pause.IsHeld) action(pause);
+        if (pause.IsHeld)
+        {
+            _onPaused?.Invoke(pause);
+            action(pause);
+        }
+
         if (clock.Elapsed > _longestPause) _longestPause = clock.Elapsed;
         return pause.IsHeld ? null : pause.Obstacle ?? "the pause was too short";
     }
@@ -92,12 +98,19 @@ public sealed class MomentArchiverTests(ITestOutputHelper output) : IAsyncDispos
         Assert.Equal("B", await ShellAsync("head -c 1 copy/map"));
     }
 
-    [Fact(Explicit = true)]
-    public async Task A_missed_pause_resumes_the_writer_and_gives_an_incomplete_backup_with_every_file()
+    [Theory(Explicit = true)]
+    [InlineData(0, "they did not stop in time")]
+    [InlineData(3, "the pause was too short")]
+    public async Task A_missed_pause_resumes_the_writer_and_gives_an_incomplete_backup_with_every_file(
+        int limitSeconds, string reason)
     {
-        await StartAsync("echo writing; while :; do echo . >>volume/log; echo . >>volume/other; done");
-        _pauseLimit = TimeSpan.FromMilliseconds(5);
-        Assert.Matches("^./log changed, and (the pause was too short|they did not stop in time)$", BackUp());
+        await StartAsync("""
+            append() { echo . >>volume/log; echo . >>volume/other; }
+            append; echo writing; while :; do append; done
+            """);
+        _pauseLimit = TimeSpan.FromSeconds(limitSeconds);
+        _onPaused = pause => Assert.True(SpinWait.SpinUntil(() => !pause.IsHeld, TestTimeout.Value));
+        Assert.Equal($"./log changed, and {reason}", BackUp());
         var copiedBytes = new FileInfo(_scratch["copy/log"]).Length;
         await Eventually.UntilAsync(
             () => new FileInfo(_scratch["volume/log"]).Length > copiedBytes + 100, () => "the writer is still stopped");
