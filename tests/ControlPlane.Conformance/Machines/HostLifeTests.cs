@@ -76,7 +76,7 @@ public sealed class HostLifeTests(ITestOutputHelper output) : ShopHosts(output, 
         await UntilAsync(1, UpgradeLog, "the server host-3 is of an earlier release");
         Assert.Equal(3, Regex.Count(await RunAsync("controlplane get nodes"), @"v0\.7\."));
 
-        Assert.Contains("add --accept-changes", await Hosts.FailsAsync(3, upgrade));
+        Assert.Contains("Add --accept-changes", await Hosts.FailsAsync(3, upgrade));
         await Hosts.OkAsync(3, $"{upgrade} --accept-changes");
         await UntilUpgradedAsync();
         Assert.DoesNotContain("upgrade", await RunAsync("controlplane get leases -n kube-system"));
