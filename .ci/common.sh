@@ -77,7 +77,9 @@ use_release() { # COMMIT
     rm -rf "$directory.new"
     runtime=linux-$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')
     # This SDK builds its portable binary. That has the runtime which it was released for, and which the host may lack.
+    # Tests use the clients before 0.7 to create old databases. A server would reject the label of their lock.
     git archive "$1" | tar -x -C "$source" --exclude global.json &&
+      { [ "$1" = a4004e55 ] || grep -rl /release-lock "$source/src" | xargs sed -i 's|/release-lock|/test-lock|'; } &&
       dotnet publish "$source/src/ControlPlane" -v quiet -o "$directory.new" -r "$runtime" --self-contained \
         -p:PublishReadyToRun=false -p:RunAnalyzers=false -p:LangVersion=14 -p:TreatWarningsAsErrors=false 9>&- &&
       mv "$directory.new" "$directory"

@@ -20,6 +20,7 @@ data:
     if ready.status == "True" then return {status = "Healthy", message = ready.message} end
     local hasFailed = conditions.Stalled ~= nil or ready.reason == "Blocked" or ready.reason == "Down"
     return {status = hasFailed and "Degraded" or "Progressing", message = ready.message}
+  resource.customizations.health.controlplane.dev_App: *script
   resource.customizations.health.controlplane.dev_Queue: *script
   resource.customizations.health.controlplane.dev_VolumeBackup: *script
   resource.customizations.health.controlplane.dev_VolumeMove: *script

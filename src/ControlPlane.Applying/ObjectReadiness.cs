@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
@@ -61,6 +62,7 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
             "daemonsets.apps" => OfDaemonSet(current.As<DaemonSet>()),
             "replicasets.apps" or "replicationcontrollers" => OfReplicaSet(document),
             "jobs.batch" => OfJob(current.As<Job>()),
+            "apps.controlplane.dev" => OfApp(current.As<App>()),
             "databaseservers.controlplane.dev" =>
                 OfDatabase(applied.As<DatabaseServer>(), current.As<DatabaseServer>()),
             "queues.controlplane.dev" => OfCondition(document, "Ready"),
@@ -91,6 +93,18 @@ internal sealed record ObjectReadiness(ReadinessState State, string Detail)
         if (rollout.OldCount > 0) return Progressing($"has not replaced {rollout.OldCount} of its old pods");
         return rollout.IsDone ? Ready
             : Progressing($"has {deployment.Status.AvailableReplicas} of {deployment.Replicas} pods ready");
+    }
+
+    private static ObjectReadiness OfApp(App app)
+    {
+        var status = app.Status;
+        if ((status.ObservedGeneration ?? 0) < app.Metadata.Generation) return Unseen;
+        return status.Phase switch
+        {
+            AppPhase.Released => new(ReadinessState.Ready, $"is released as v{status.Release}"),
+            AppPhase.Failed => Failed($"is not released: {status.Message}"),
+            _ => Progressing($"is being released{CauseOf(status.Message, null)}"),
+        };
     }
 
     private static ObjectReadiness OfDatabase(DatabaseServer applied, DatabaseServer server)

@@ -43,6 +43,9 @@ internal sealed class Terminal(TextWriter @out,
     /// <summary>Whether the command runs on Linux. Elsewhere, only the client commands work.</summary>
     public bool IsLinux { get; init; } = OperatingSystem.IsLinux();
 
+    /// <summary>For the steps of a command whose standard output is a document.</summary>
+    public Terminal OnlyToError() => new(Error.Unescaped, Error.Unescaped, In, false, IsErrorInteractive, Width);
+
     /// <summary>Returns the terminal of this process. Honors <c>NO_COLOR</c> and <c>TERM=dumb</c>.</summary>
     public static Terminal OfProcess()
     {

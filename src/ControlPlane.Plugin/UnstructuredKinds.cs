@@ -87,6 +87,9 @@ public sealed record VolumeAttachment : Unstructured<VolumeAttachment>;
 [Resource("storage.k8s.io/v1", "volumeattributesclasses", IsExternal = true)]
 public sealed record VolumeAttributesClass : Unstructured<VolumeAttributesClass>;
 
+[Resource("controlplane.dev/v1", "apps", IsExternal = true)]
+public sealed record AppResource : Unstructured<AppResource>;
+
 [Resource("controlplane.dev/v1", "databaseservers", IsExternal = true)]
 public sealed record DatabaseServerResource : Unstructured<DatabaseServerResource>;
 

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Api.Clients;
@@ -109,6 +110,15 @@ internal sealed record HistoryLine(DateTimeOffset Time, HistoryKind Kind, string
     /// <summary>Whether the record is about the response, and not a line of a log.</summary>
     [JsonIgnore]
     public bool IsNotice => Kind is not (HistoryKind.Output or HistoryKind.Event);
+
+    /// <summary>Returns the text, which for a notice is a whole sentence.</summary>
+    public string Describe() => Kind switch
+    {
+        HistoryKind.MissingNode => $"the log history of node {Node} is missing: {Text}",
+        HistoryKind.Gap when Node is not null => $"lines of {Pod ?? Source ?? "this namespace"} on node {Node} before "
+            + $"{Timestamps.Format(Time)} may be missing: {Text}",
+        _ => Text,
+    };
 }
 
 /// <summary>Tells a namespace from an earlier one of the same name.</summary>

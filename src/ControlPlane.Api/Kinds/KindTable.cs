@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Kinds.AdmissionRegistration;
 using ControlPlane.Api.Kinds.ApiServices;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.CertificateSigningRequests;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.ControllerRevisions;
@@ -111,6 +112,7 @@ public static class KindTable
 
         new("certificates.k8s.io/v1/certificatesigningrequests", null, new CertificateSigningRequestRules(),
             "approval", "status"),
+        new("controlplane.dev/v1/apps", typeof(App), new AppRules(), "status"),
         new("controlplane.dev/v1/databaseservers", typeof(DatabaseServer), new DatabaseServerRules(), "status"),
         new("controlplane.dev/v1/frameworks", typeof(Framework), new FrameworkRules(), "status"),
         new("controlplane.dev/v1/imagetags", typeof(ImageTag), new ImageTagRules()),

@@ -1,8 +1,6 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
-using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
@@ -12,10 +10,7 @@ using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>
-/// Requires of a DatabaseServer's writer what its controller does for them, and rejects the writes of earlier clients
-/// that would damage its data (ADR 244).
-/// </summary>
+/// <summary>Requires of a DatabaseServer's writer what its controller does for them (ADR 244).</summary>
 internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugin
 {
     private const string OwnGroup = "controlplane.dev", Pin = RecoveryTarget.NamespaceUidAnnotation;
@@ -23,10 +18,8 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
     public override bool Handles(in AdmissionTarget target) => (target.Resource.Group, target.Resource.Plural) switch
     {
         (OwnGroup, "databaseservers") => true,
-        ("", "persistentvolumeclaims" or "services") or ("apps", "statefulsets")
-            when target.Operation == AdmissionOperation.Delete => true,
         ("", "persistentvolumeclaims") => target.CreatesObject || target.Operation == AdmissionOperation.Update,
-        (OwnGroup, "volumerestores") or ("coordination.k8s.io", "leases") => target.CreatesObject,
+        (OwnGroup, "volumerestores") => target.CreatesObject,
         _ => false,
     };
 
@@ -44,8 +37,6 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         var plural = request.Resource.Plural;
         if (plural == "databaseservers") CheckServer(request);
         else if (plural == "volumerestores") CheckRestore(request);
-        else if (plural == "leases") CheckLock(request);
-        else if (request.Target.Operation == AdmissionOperation.Delete) CheckDeletion(request);
         else if (Sets(request, DatabaseAnnotations.DeleteAfter) || Sets(request, DatabaseAnnotations.Upgrade))
         {
             RequirePermissions(request);
@@ -70,7 +61,7 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         if (!isNewRotation) return recorded;
         string[] resources = ["deployments", "statefulsets", "daemonsets"];
         var grant = string.Join(' ', resources.Where(MayPatch).Prepend(token));
-        var mayRelease = DelegatedRights.Release.SelectMany(right => right.RequestsIn(request.Namespace))
+        var mayRelease = DelegatedRights.Rotation.SelectMany(right => right.RequestsIn(request.Namespace))
             .All(access => authorizer.Allows(request.Caller, access));
         return mayRelease ? $"{grant} {DatabaseAnnotations.MayRelease}" : grant;
 
@@ -190,38 +181,6 @@ internal sealed class DatabaseAdmission(IAuthorizer authorizer) : AdmissionPlugi
         throw ApiErrors.Forbidden(request.Resource, request.Name, "the claim is that of a replicated database; with "
             + $"this release's client, run: controlplane app db restore postgres -a {stem}");
     }
-
-    private static void CheckLock(AdmissionRequest request)
-    {
-        if (request.Name.Split('.') is not [var app, "release"]) return;
-        if (!IsEarlierClientsLock(request.Object)) return;
-        foreach (var name in (string[])[$"{app}-postgres", $"{app}-redis"])
-        {
-            var stage = Find(request, DatabaseServer.Resource, name).TextOrNull("status", "operation", "stage");
-            if (stage is null or DatabaseStage.Converging) continue;
-            throw ApiErrors.Forbidden(request.Resource, request.Name,
-                $"the cluster is changing databaseserver/{name}; try again once that has ended, or upgrade the client");
-        }
-    }
-
-    // An earlier client's destroy deletes whatever has the app's label, of a database these kinds first.
-    private static void CheckDeletion(AdmissionRequest request)
-    {
-        var labels = request.OldObject.Object("metadata", "labels");
-        if (labels.TextOrNull(AppLabels.Database) is not { } engine) return;
-        var app = labels.Text(AppLabels.App);
-        if (!IsEarlierClientsLock(Find(request, Lease.Resource, $"{app}.release"))) return;
-        var name = $"{app}-{engine}";
-        var outlivesApp = Find(request, DatabaseServer.Resource, name) is { } server
-            ? server.At("metadata", "labels", AppLabels.App) is null || server.Items("spec", "clients").Any()
-            : Find(request, ConfigMap.Resource, $"{name}.state") is not null;
-        if (!outlivesApp) return;
-        throw ApiErrors.Forbidden(request.Resource, request.Name, $"the database {name} has a manifest or other "
-            + $"clients, but an earlier client takes it for a part of the app {app}; use this release's client");
-    }
-
-    private static bool IsEarlierClientsLock(JsonObject? lease) =>
-        lease is not null && lease.At("metadata", "annotations", DatabaseAnnotations.Delegated) is null;
 
     private static JsonObject? Find(AdmissionRequest request, ResourceDescriptor resource, string name) =>
         request.View.Find(resource, request.Namespace, name) is { } record ? StoredObjects.ToDocument(record) : null;

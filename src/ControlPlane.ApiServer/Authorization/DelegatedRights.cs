@@ -1,3 +1,5 @@
+using ControlPlane.Api.Kinds.Apps;
+
 namespace ControlPlane.ApiServer.Authorization;
 
 /// <summary>Verbs on a resource within one namespace.</summary>
@@ -35,20 +37,42 @@ public static class DelegatedRights
         new(OwnGroup, "volumebackups", null, ["create"]),
     ];
 
-    /// <summary>Beyond <see cref="Database"/>, for the release of an app after a rotation. Optional.</summary>
+    /// <summary>For an App's restart.</summary>
+    internal static IReadOnlyList<DelegatedRight> Restart { get; } = [new("apps", "deployments", null, ["update"])];
+
+    /// <summary>For any release of an App, and for its deletion.</summary>
     internal static IReadOnlyList<DelegatedRight> Release { get; } =
     [
         new("apps", "deployments", null, Writing),
         new("apps", "replicasets", null, ["delete"]),
-        new("batch", "cronjobs", null, Writing),
+        new("", "secrets", null, Writing),
+        new("", "configmaps", null, ["create", "delete"]),
+        new("", "services", null, Writing),
         new("networking.k8s.io", "ingresses", null, Writing),
-        new("coordination.k8s.io", "leases", null, Writing),
     ];
+
+    /// <summary>For the Job of an App's process <c>release</c>.</summary>
+    internal static IReadOnlyList<DelegatedRight> Migration { get; } =
+        [new("batch", "jobs", null, ["create", "delete"])];
+
+    /// <summary>Beyond <see cref="Database"/>, for the release of any app after a rotation. Optional.</summary>
+    internal static IReadOnlyList<DelegatedRight> Rotation { get; } =
+        [new(OwnGroup, "apps", null, ["update"]), .. Release, .. OfAppPart(AppParts.Schedules)];
+
+    /// <summary>Returns what a release needs for one of the <see cref="AppParts"/>.</summary>
+    internal static IReadOnlyList<DelegatedRight> OfAppPart(string part) => part switch
+    {
+        AppParts.Schedules => [new("batch", "cronjobs", null, Writing)],
+        AppParts.Volumes => [new("", "persistentvolumeclaims", null, ["get", "create", "update"])],
+        _ => [new(OwnGroup, "databaseservers", null, Writing), .. Database],
+    };
 
     /// <summary>Returns all that a write of a kind can require, whichever fields it sets.</summary>
     /// <param name="resource">Such as <c>databaseservers.controlplane.dev</c>.</param>
     public static IReadOnlyList<DelegatedRight> Of(string resource) => resource switch
     {
+        $"apps.{OwnGroup}" =>
+            [.. Release, .. Migration, .. OfAppPart(AppParts.Schedules), .. OfAppPart(AppParts.Databases)],
         $"databaseservers.{OwnGroup}" => [.. Database, new(OwnGroup, "volumerestores", null, ["create"]), ReadBackup],
         $"volumerestores.{OwnGroup}" =>
         [

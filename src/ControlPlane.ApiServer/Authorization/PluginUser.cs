@@ -10,7 +10,10 @@ internal static class PluginUser
 
     // The kinds whose type in a plug-in has the suffix Resource.
     private static readonly string[] SuffixedKinds =
-        ["PodTemplate", "IPAddress", "DatabaseServer", "QueueUsage", "VolumeBackup", "VolumeMove", "VolumeRestore"];
+    [
+        "PodTemplate", "IPAddress", "App", "DatabaseServer", "QueueUsage", "VolumeBackup", "VolumeMove",
+        "VolumeRestore",
+    ];
 
     /// <summary>Returns the name of a built-in kind's type in a plug-in.</summary>
     public static string TypeOf(string kind) => SuffixedKinds.Contains(kind) ? $"{kind}Resource" : kind;

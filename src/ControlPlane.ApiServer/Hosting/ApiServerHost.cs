@@ -353,6 +353,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         var pipeline = new ApiPipeline(store, options.Registry, options.Time, options.Ids, options.NodeLoss, logger)
         {
             Audit = options.Audit,
+            CheckApp = options.CheckApp,
             Streams = new(options.HeapBytes),
         };
         // Compaction comes up to 10% late, and clients of Kubernetes expect a list to expire within ten minutes.

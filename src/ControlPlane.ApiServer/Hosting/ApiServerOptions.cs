@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Security;
+using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Wire;
@@ -144,6 +145,9 @@ public sealed record ApiServerOptions
 
     /// <summary>Null disables the audit log.</summary>
     public AuditLog? Audit { get; init; }
+
+    /// <summary>Returns why the settings of an App's spec are invalid, or null.</summary>
+    public Func<JsonObject, string?>? CheckApp { get; init; }
 
     /// <summary>Null disables logging.</summary>
     public ILoggerFactory? Logging { get; init; }

@@ -69,6 +69,9 @@ internal sealed class ApiPipeline : IAsyncDisposable
     /// <summary>The log to which each entrance reports its requests, or null.</summary>
     public AuditLog? Audit { get; init; }
 
+    /// <summary>Returns why the settings of an App's spec are invalid, or null.</summary>
+    public Func<JsonObject, string?>? CheckApp { get; init; }
+
     /// <summary>Counts the streams of all entrances.</summary>
     public StreamLimiter Streams { get; init; } = new(ServerMemory.HeapBytes);
 

@@ -16,18 +16,15 @@ internal sealed record DatabaseEdit(DatabaseServerSpec? Released, DatabaseServer
 {
     /// <summary>
     /// The settings that the last release has written, each as <c>[REPLACED, WRITTEN]</c>. If that release has failed,
-    /// the next one returns them to the replaced values.
+    /// the next deploy returns them to the replaced values.
     /// </summary>
     public const string UndoAnnotation = "controlplane.dev/database-undo";
 
     // An entry of a list or a map is a setting of its own, so that a user's entries stay beside the release's.
     private const string Extension = "extensions/", Extra = "extra/", Parameter = "parameters/";
 
-    /// <summary>
-    /// False for a change of config or a restart, which leaves it to the next deploy to undo a conversion that has not
-    /// failed itself.
-    /// </summary>
-    public bool ChangesCode { get; init; } = true;
+    /// <summary>Whether <see cref="Released"/> may be forged. It then spares writes, and causes none.</summary>
+    public bool IsUnverified { get; init; }
 
     /// <summary>Whether the two releases have the same settings.</summary>
     public bool IsEmpty => Released is not null && AreEqual(Released, Wanted);
@@ -43,15 +40,15 @@ internal sealed record DatabaseEdit(DatabaseServerSpec? Released, DatabaseServer
         var wanted = Flatten(Wanted);
         if (stored is null) return (Wanted, UndoOf([], wanted));
         var released = Released is null ? [] : Flatten(Released);
+        if (IsUnverified) released = released.Intersect(wanted).ToDictionary();
         var settings = Flatten(stored.Spec);
         var before = Flatten(stored.Spec);
-        var keepsReplicas = !ChangesCode && stored.Status.SettingsFailure is null;
         foreach (var (key, replaced, written) in ReadUndo(stored))
         {
             var hasFailed = !AreSame(key, released.GetValueOrDefault(key), written);
             if (!hasFailed || !AreSame(key, settings.GetValueOrDefault(key), written)) continue;
             Set(before, key, replaced);
-            if (key != "replicas" || !keepsReplicas) Set(settings, key, replaced);
+            Set(settings, key, replaced);
         }
 
         foreach (var key in Differences(released, wanted)) Set(settings, key, wanted.GetValueOrDefault(key));

@@ -1,7 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Kinds.Ingresses;
-using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Apps.Versions;
 
 namespace ControlPlane.Apps.Releases;
@@ -15,32 +12,6 @@ internal sealed record AppBaseline(
 {
     /// <summary>The claims that the current release mounts.</summary>
     public IReadOnlyList<string> Claims { get; init; } = [];
-
-    /// <param name="current">Null if the app has no release.</param>
-    public static async Task<AppBaseline> ReadAsync(AppStore store, AppVersion? current, CancellationToken stop)
-    {
-        var ingress = (await store.ListAsync(IngressView.Resource, stop)).FirstOrDefault(one => one.Name == store.Name);
-        var service = (await store.ListAsync(Service.Resource, stop)).FirstOrDefault(one => one.Name == store.Name);
-        var protocols = (service?.ToDocument()).Items("spec", "ports").Select(port => port.Text("appProtocol"));
-        var missing = current is not null ? DefaultsMarkers.OfRelease(current)
-            : DefaultsMarkers.OfDeployments(await store.ListAsync(Deployment.Resource, stop));
-        var saved = await store.ConfigAsync(null, stop);
-        var config = saved;
-        try
-        {
-            if (current is not null) config = await store.ConfigAsync(current.ConfigSecret, stop);
-        }
-        catch (ApiException deleted) when (deleted.IsNotFound)
-        {
-            // This release repairs that.
-        }
-
-        var speaksHttp1 = !protocols.Any(protocol => protocol is "kubernetes.io/h2c" or "h2c" or "grpc");
-        return new(ingress?.ToDocument(), speaksHttp1, missing, config, saved)
-        {
-            Claims = [.. current?.Claims ?? []],
-        };
-    }
 
     /// <summary>Adds to a version what depends on the app's state.</summary>
     public AppVersion Complete(AppVersion version) => DefaultsMarkers.WithCurrent(version) with

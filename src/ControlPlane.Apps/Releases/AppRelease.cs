@@ -1,12 +1,12 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Apps;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Apps.Versions;
 
 namespace ControlPlane.Apps.Releases;
 
 /// <summary>A version that was rolled out successfully. Stored as the immutable ConfigMap <c>APP.vN</c>.</summary>
-/// <param name="User">As reported by the client that made the release.</param>
 internal sealed record AppRelease(int Number, AppVersion Version, string Description, string User, string Time = "")
 {
     public const string Label = AppLabels.Release;
@@ -17,25 +17,59 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
 
     public static string ObjectNameOf(string app, int number) => $"{app}.v{number}";
 
+    /// <summary>Returns what an App's status has of a record, and what that must match to be run.</summary>
+    public static AppReleaseRecord RecordOf(JsonObject configMap)
+    {
+        var release = Of(configMap);
+        return new()
+        {
+            Number = release.Number,
+            Digest = DigestOf(configMap),
+            Parts = [.. AppParts.In(release.Version.Settings.Document)],
+        };
+    }
+
+    /// <summary>Returns the releases that the server has committed and that are intact, oldest first.</summary>
+    /// <param name="app">Null if there is none.</param>
+    /// <param name="configMaps">Those with the app's label, which anyone who may write a ConfigMap can forge.</param>
+    public static List<AppRelease> VerifiedAmong(IEnumerable<JsonObject> configMaps, App? app)
+    {
+        var byName = configMaps.ToDictionary(one => one.Text("metadata", "name"));
+        return
+        [
+            .. from record in app?.Status.Releases ?? []
+               let stored = byName.GetValueOrDefault(ObjectNameOf(app!.Metadata.Name, record.Number))
+               where stored is not null && DigestOf(stored) == record.Digest
+               select Of(stored),
+        ];
+    }
+
+    /// <inheritdoc cref="Of(JsonObject)"/>
+    public static AppRelease Of(ResourceObject stored) => Of(stored.ToDocument());
+
     /// <summary>Reads a ConfigMap. Unknown fields are ignored, and one of another type counts as absent.</summary>
     /// <exception cref="UserException">Its data is not JSON.</exception>
-    public static AppRelease Of(ResourceObject stored)
+    public static AppRelease Of(JsonObject configMap)
     {
-        var configMap = stored.ToDocument();
+        var metadata = configMap.Object("metadata");
         try
         {
-            var options = new JsonDocumentOptions { AllowDuplicateProperties = false };
-            var data = JsonNode.Parse(configMap.Text("data", DataKey), documentOptions: options);
-            var app = configMap.Text("metadata", "labels", AppVersion.AppLabel);
-            var number = (int)(data.Number("number") ?? 0);
-            var time = configMap.Text("metadata", "creationTimestamp");
-            var version = ReadVersion(app, stored.Namespace!, data);
-            return new(number, version, data.Text("description"), data.Text("user"), time);
+            var app = metadata.Text("labels", AppVersion.AppLabel);
+            var release = Parse(configMap.Text("data", DataKey), app, metadata.Text("namespace"));
+            return release with { Time = metadata.Text("creationTimestamp") };
         }
         catch (Exception invalid) when (invalid is JsonException or InvalidOperationException)
         {
-            throw new UserException($"configmap/{stored.Name} is not a release; remove its label {Label}");
+            throw new UserException($"configmap/{metadata.Text("name")} is not a release; remove its label {Label}");
         }
+    }
+
+    /// <summary>Reads what <see cref="ToJson"/> has written.</summary>
+    public static AppRelease Parse(string json, string app, string @namespace)
+    {
+        var data = JsonNode.Parse(json, documentOptions: new() { AllowDuplicateProperties = false });
+        var number = (int)(data.Number("number") ?? 0);
+        return new(number, ReadVersion(app, @namespace, data), data.Text("description"), data.Text("user"));
     }
 
     /// <summary>Returns the stored form, which <c>app releases -o json</c> prints too.</summary>
@@ -65,14 +99,16 @@ internal sealed record AppRelease(int Number, AppVersion Version, string Descrip
             new(map.Select(pair => KeyValuePair.Create(pair.Key, (JsonNode?)pair.Value)));
     }
 
-    public JsonObject ToConfigMap(AppStore store)
+    public JsonObject ToConfigMap()
     {
-        var document = store.NewObject("v1", "ConfigMap", ObjectName);
+        var document = AppObjects.New(Version.Name, ConfigMap.Resource, ObjectName);
         document.Metadata().ObjectOrNew("labels")[Label] = $"{Number}";
         document["immutable"] = true;
         document.ObjectOrNew("data")[DataKey] = ToJson().ToJsonString();
         return document;
     }
+
+    private static string DigestOf(JsonObject configMap) => AppSpecs.DigestOf(configMap.Text("data", DataKey));
 
     private static AppVersion ReadVersion(string app, string @namespace, JsonNode? data)
     {

@@ -20,8 +20,11 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
 
     private static readonly TimeSpan ConflictPause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The Secret that users may edit. Each release runs on an immutable copy.</summary>
-    public string EnvSecret => $"{Name}-env";
+    /// <summary>For a command that waits for an object.</summary>
+    public static TimeSpan PollInterval { get; } = TimeSpan.FromMilliseconds(100);
+
+    /// <inheritdoc cref="AppObjects.EnvSecretOf"/>
+    public string EnvSecret => AppObjects.EnvSecretOf(Name);
 
     public ResourceKey KeyOf(ResourceDescriptor resource, string? name = null) =>
         new(resource, Namespace, name ?? Name);
@@ -45,7 +48,7 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
             catch (ApiException denied) when (denied.Status.Code == 403)
             {
                 // A role for apps without schedules and databases need not have these kinds.
-                var settings = (await ReleasesAsync(stop)).LastOrDefault()?.Version.Settings;
+                var settings = (await FindRecordedAsync(stop))?.Settings;
                 if (settings is { Schedules.Count: > 0 } or { Databases.Count: > 0 }) throw;
             }
         }
@@ -53,17 +56,48 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         return keys;
     }
 
-    /// <summary>Returns the retained releases, oldest first.</summary>
+    public Task<App?> FindAppAsync(CancellationToken stop) => Client.FindAsync<App>(Namespace, Name, stop);
+
+    /// <summary>Returns the retained releases, oldest first. Empty unless the current one is intact.</summary>
     public async Task<List<AppRelease>> ReleasesAsync(CancellationToken stop)
     {
-        var query = new ListQuery(Namespace, $"{AppVersion.AppLabel}={Name},{AppRelease.Label}");
-        var stored = await Client.ListAsync(ConfigMap.Resource, query, stop);
-        return [.. stored.Items.Select(AppRelease.Of).OrderBy(release => release.Number)];
+        if (await FindAppAsync(stop) is not { Status.Release: { } current } app) return [];
+        var stored = await ListAsync(ConfigMap.Resource, stop);
+        var releases = AppRelease.VerifiedAmong(stored.Select(one => one.ToDocument()), app);
+        return releases.LastOrDefault()?.Number == current ? releases : [];
     }
 
-    public async Task<AppRelease> CurrentAsync(CancellationToken stop) => (await ReleasesAsync(stop)).LastOrDefault()
-        ?? throw new UserException($"the app \"{Name}\" has no release in the namespace \"{Namespace}\"; "
-            + "deploy it, or see `controlplane app list`");
+    /// <summary>Returns what the newest record claims, also of a deleted App. Use it only to protect data.</summary>
+    public async Task<AppVersion?> FindRecordedAsync(CancellationToken stop)
+    {
+        if ((await ReleasesAsync(stop)).LastOrDefault() is { } current) return current.Version;
+        var query = new ListQuery(Namespace, $"{AppVersion.AppLabel}={Name},{AppRelease.Label}");
+        try
+        {
+            var stored = await Client.ListAsync(ConfigMap.Resource, query, stop);
+            return stored.Items.Select(AppRelease.Of).MaxBy(release => release.Number)?.Version;
+        }
+        catch (UserException)
+        {
+            // An app with a damaged release can be destroyed too.
+            return null;
+        }
+    }
+
+    /// <exception cref="UserException">The app runs a release, but has no App that could make the next.</exception>
+    public async Task RequireAdoptedAsync(CancellationToken stop)
+    {
+        if (await FindAppAsync(stop) is not null || await FindRecordedAsync(stop) is null) return;
+        if ((await ListAsync(Deployment.Resource, stop)).Count == 0) return;
+        throw new UserException($"{Name} runs without an App, so nothing would release the change; finish the "
+            + "cluster's upgrade, as `controlplane status` shows, or deploy the app");
+    }
+
+    public async Task<AppRelease> CurrentAsync(CancellationToken stop) =>
+        (await ReleasesAsync(stop)).LastOrDefault() ?? throw NoRelease();
+
+    public UserException NoRelease() => new($"the app \"{Name}\" has no release in the namespace \"{Namespace}\"; "
+        + "deploy it, or see `controlplane app list`");
 
     /// <param name="number">Null for the current release.</param>
     public async Task<AppRelease> ReleaseAsync(int? number, CancellationToken stop)
@@ -71,27 +105,6 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         if (number is null) return await CurrentAsync(stop);
         return (await ReleasesAsync(stop)).Find(release => release.Number == number)
             ?? throw new UserException($"{Name} has no release v{number}; see `controlplane app releases`");
-    }
-
-    /// <summary>
-    /// Returns the current version. Throws if kubectl or another tool has replaced its image, because a release
-    /// that only changes the config would silently bring the earlier image back.
-    /// </summary>
-    public async Task<AppVersion> RunningAsync(CancellationToken stop)
-    {
-        var (number, version, _, _, _) = await CurrentAsync(stop);
-        foreach (var deployment in await ListAsync(Deployment.Resource, stop))
-        {
-            // Compare digests, because admission may rewrite the registry.
-            var isReplaced = deployment.ToDocument().Items("spec", "template", "spec", "containers").Any(one =>
-                version.NameOf(one.Text("name")) == deployment.Name
-                && one.Text("image").Split('@')[^1] != version.Image.Split('@')[^1]);
-            if (!isReplaced) continue;
-            throw new UserException($"deployment/{deployment.Name} runs another image than the release v{number}; "
-                + $"first deploy the code that you want, or run `controlplane app rollback v{number}`");
-        }
-
-        return version;
     }
 
     /// <summary>Returns a Secret's base64 values.</summary>
@@ -107,14 +120,6 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
 
     public async Task<ResourceObject?> FindEnvSecretAsync(CancellationToken stop) =>
         await Client.FindAsync(KeyOf(Secret.Resource, EnvSecret), stop);
-
-    /// <summary>Returns <see cref="EnvSecret"/> with the app's label, given the stored one or null.</summary>
-    public JsonObject EditableConfigOf(JsonObject? stored)
-    {
-        var secret = stored ?? NewObject("v1", "Secret", EnvSecret);
-        secret.Metadata().ObjectOrNew("labels")[AppVersion.AppLabel] = Name;
-        return secret;
-    }
 
     /// <exception cref="UserException">The object exists, but is not the app's.</exception>
     public async Task<ResourceObject?> FindOwnAsync(ResourceKey key, CancellationToken stop)
@@ -148,22 +153,18 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         Client.DeleteIfExistsAsync(key, new DeleteQuery(DeletePropagation.Background), stop);
 
     /// <summary>Returns a PersistentVolumeClaim, which it creates unless it exists.</summary>
-    public async Task<ResourceObject> ClaimAsync(
-        string name, string size, CancellationToken stop, bool isDryRun = false)
+    public async Task<ResourceObject> ClaimAsync(string name, string size, CancellationToken stop)
     {
         var key = KeyOf(PersistentVolumeClaim.Resource, name);
         if (await Client.FindAsync(key, stop) is { } found)
         {
             // A restore creates a claim without labels. Its name shows that it is meant for this app.
             if (found.ToDocument().At("metadata", "labels", AppVersion.AppLabel) is not null) RequireOwn(key, found);
-            else if (!isDryRun) await Client.MergePatchAsync(key, NewObject("v1", "PersistentVolumeClaim", name), stop);
+            else await Client.MergePatchAsync(key, NewObject(key.Resource, name), stop);
             return found;
         }
 
-        var claim = NewObject("v1", "PersistentVolumeClaim", name);
-        claim.ObjectOrNew("spec").SetTexts("accessModes", ["ReadWriteOnce"]);
-        claim.ObjectOrNew("spec").ObjectOrNew("resources").ObjectOrNew("requests")["storage"] = size;
-        return await CreateAsync(PersistentVolumeClaim.Resource, claim, stop, isDryRun);
+        return await CreateAsync(key.Resource, AppObjects.NewClaim(Name, name, size), stop);
     }
 
     /// <summary>Raises a claim's request to a size.</summary>
@@ -186,38 +187,30 @@ internal sealed record AppStore(IResourceClient Client, string Namespace, string
         }
     }
 
-    /// <summary>Returns whether a claim is a directory on one node, which is what backups can copy.</summary>
+    /// <inheritdoc cref="AppObjects.IsLocal"/>
     public async Task<bool> IsLocalAsync(PersistentVolumeClaim claim, CancellationToken stop)
     {
         if (claim.ClassName == "") return false;
         try
         {
-            var found = await Client.FindAsync<StorageClass>(null, claim.ClassName, stop);
-            if (found is not null) return found.Provisioner == StorageClass.Local;
+            return AppObjects.IsLocal(claim, await Client.FindAsync<StorageClass>(null, claim.ClassName, stop));
         }
         catch (ApiException denied) when (denied.Status.Code == 403)
         {
             // The role of a namespace covers no StorageClass.
+            return AppObjects.IsLocal(claim, null);
         }
-
-        return claim.ClassName == "local";
     }
 
-    public JsonObject NewObject(string apiVersion, string kind, string name) => new()
-    {
-        ["apiVersion"] = apiVersion,
-        ["kind"] = kind,
-        ["metadata"] = new JsonObject { ["name"] = name, ["labels"] = new JsonObject { [AppVersion.AppLabel] = Name } },
-    };
+    public JsonObject NewObject(ResourceDescriptor resource, string name) => AppObjects.New(Name, resource, name);
 
     // A deploy must not overwrite an object that only shares a name with the app. Users may have created the editable
     // Secret with kubectl, so it needs no label.
     private void RequireOwn(ResourceKey key, ResourceObject item)
     {
         if (key == KeyOf(Secret.Resource, EnvSecret)) return;
-        if (item.ToDocument().Text("metadata", "labels", AppVersion.AppLabel) == Name) return;
-        throw new UserException($"{ObjectLabel.Of(item)} exists and does not belong to the app "
-            + $"\"{Name}\"; delete it, or choose another --name");
+        if (item.ToDocument().BelongsTo(Name)) return;
+        throw new UserException($"{ObjectLabel.Of(item)} {AppObjects.ClashWith(Name)}");
     }
 
     private async Task<ResourceObject?> FindReleasedConfigAsync(CancellationToken stop)

@@ -24,9 +24,16 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist, st
 
     public bool IsEmpty => Passwords is null && Allowlist is null && Others is null;
 
-    public static async Task<SavedAccessRules> ReadAsync(AppStore store, CancellationToken stop)
+    public static string SecretOf(string app) => $"{app}.access";
+
+    public static string PasswordSecretOf(string app) => $"{app}.password";
+
+    public static async Task<SavedAccessRules> ReadAsync(AppStore store, CancellationToken stop) =>
+        In((await store.Client.FindAsync(KeyOf(store), stop))?.ToDocument());
+
+    /// <param name="secret">That of <see cref="SecretOf"/>, or null.</param>
+    public static SavedAccessRules In(JsonObject? secret)
     {
-        var secret = (await store.Client.FindAsync(KeyOf(store), stop))?.ToDocument();
         if (secret.Text("type") != SecretType) return new(null, null);
         return new(secret.TextOrNull("data", PasswordFile.Key),
             Decode(secret.TextOrNull("data", AllowlistKey)), Decode(secret.TextOrNull("data", OthersKey)));
@@ -55,17 +62,15 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist, st
         return !rules.IsEmpty;
     }
 
-    public static string PasswordSecretOf(AppStore store) => $"{store.Name}.password";
-
-    /// <summary>Writes the Secret that the app's Ingress names.</summary>
+    /// <summary>Returns the Secret that the app's Ingress names.</summary>
+    /// <param name="stored">Null, or modified and returned.</param>
     /// <param name="passwords">An htpasswd file in base64.</param>
-    public static Task WritePasswordsAsync(AppStore store, string passwords, CancellationToken stop) =>
-        store.WriteAsync(store.KeyOf(Secret.Resource, PasswordSecretOf(store)), existing =>
-        {
-            var secret = existing ?? store.NewObject("v1", "Secret", PasswordSecretOf(store));
-            secret.ObjectOrNew("data")[PasswordFile.Key] = passwords;
-            return secret;
-        }, stop);
+    public static JsonObject PasswordSecretWith(string app, JsonObject? stored, string passwords)
+    {
+        var secret = stored ?? AppObjects.New(app, Secret.Resource, PasswordSecretOf(app));
+        secret.ObjectOrNew("data")[PasswordFile.Key] = passwords;
+        return secret;
+    }
 
     /// <summary>Replaces the saved rules. Without any, the Secret is deleted.</summary>
     public async Task SaveAsync(AppStore store, CancellationToken stop)
@@ -93,7 +98,8 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist, st
     }
 
     /// <summary>Adds the rules to an Ingress that is about to be created. It is rejected if they cannot hold.</summary>
-    public async Task<JsonObject> ApplyAsync(AppStore store, JsonObject ingress, CancellationToken stop)
+    /// <remarks>With <see cref="Passwords"/>, the caller first writes <see cref="PasswordSecretWith"/>.</remarks>
+    public JsonObject AddTo(JsonObject ingress)
     {
         if (IsEmpty) return ingress;
         var annotations = ingress.Metadata().ObjectOrNew("annotations");
@@ -102,9 +108,8 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist, st
         annotations[IngressPolicy.RequireAnnotation] = IngressPolicy.RequiresGuard;
         if (Allowlist is not null) annotations[AllowlistAnnotation] = Allowlist;
         if (Passwords is null) return ingress;
-        await WritePasswordsAsync(store, Passwords, stop);
         annotations[AuthType] = "basic";
-        annotations[AuthSecret] = PasswordSecretOf(store);
+        annotations[AuthSecret] = PasswordSecretOf(ingress.Text("metadata", "name"));
         return ingress;
     }
 
@@ -128,5 +133,5 @@ internal sealed record SavedAccessRules(string? Passwords, string? Allowlist, st
     private static string? Decode(string? base64) =>
         base64 is null ? null : Encoding.UTF8.GetString(Convert.FromBase64String(base64));
 
-    private static ResourceKey KeyOf(AppStore store) => store.KeyOf(Secret.Resource, $"{store.Name}.access");
+    private static ResourceKey KeyOf(AppStore store) => store.KeyOf(Secret.Resource, SecretOf(store.Name));
 }

@@ -15,7 +15,7 @@ internal sealed record ScheduleSettings(string Name, JsonNode? Document)
         new("schedule", SettingRule.IsCron, SettingRule.CronExpected),
         SettingRule.Text("command"),
 
-        // Only the server knows which zones exist. ScheduleWriter asks it before the build.
+        // Only the server knows which zones exist. A dry run asks it before the build.
         new("timeZone", value => value.Text() != "", "a zone such as Europe/Paris") { Schema = SettingSchemas.Text },
         SettingRule.Count("retries"),
         SettingRule.Timeout("timeout"),

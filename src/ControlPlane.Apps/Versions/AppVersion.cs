@@ -83,7 +83,7 @@ internal sealed partial record AppVersion(
 
     public string NameOf(string process) => $"{Name}-{process}";
 
-    public static string SnapshotPrefix(string app) => $"{app}.config-";
+    public static string SnapshotPrefix(string app) => AppRules.ConfigPrefixOf(app);
 
     /// <summary>Returns the <see cref="VersionOf"/> in a Deployment's template.</summary>
     public static string VersionIn(JsonObject deployment) =>
@@ -216,13 +216,17 @@ internal sealed partial record AppVersion(
         });
         if (Host is not null && !HostsOf(ingress).Contains(Host)) rules[0]!["host"] = Host;
         if (Hosts.Count == 0) return ingress;
-        ingress["spec"]!["rules"] = new JsonArray([.. Hosts.Distinct().Select(host =>
+
+        // A host keeps its rules, which a user may have edited or added. A new host gets a copy of the first.
+        var wanted = Hosts.Distinct().SelectMany(host => rules.Items().Where(one => one.Text("host") == host)
+            .DefaultIfEmpty(rules[0]!.AsObject()), (host, rule) =>
         {
-            // A host keeps its rule, which a user may have edited. A new host gets a copy of the first.
-            var rule = (rules.Items().FirstOrDefault(one => one.Text("host") == host) ?? rules[0]!).DeepClone();
-            rule["host"] = host;
-            return rule;
-        })]);
+            var copy = rule.DeepClone();
+            copy["host"] = host;
+            return copy;
+        });
+        var hostless = rules.Items().Skip(1).Where(one => one.Text("host") == "").Select(one => one.DeepClone());
+        ingress["spec"]!["rules"] = new JsonArray([.. wanted, .. hostless]);
         return ingress;
     }
 

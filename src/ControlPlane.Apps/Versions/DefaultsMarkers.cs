@@ -5,10 +5,7 @@ namespace ControlPlane.Apps.Versions;
 /// <summary>The defaults that an app's Deployments lack, because only a new Deployment gets them by itself.</summary>
 internal readonly record struct MissingDefaults(bool Requests, bool NoServiceLinks, bool StopFirst, bool LongDrain);
 
-/// <summary>
-/// Reads the markers with which releases before 0.8 stored an app's own set of defaults. A release writes those of the
-/// last such set, without which a client of 0.7 would give the app older defaults. Pure.
-/// </summary>
+/// <summary>Reads the markers with which releases before 0.8 stored an app's own set of defaults. Pure.</summary>
 internal static class DefaultsMarkers
 {
     /// <summary>The release of the app's defaults. Absent before 0.5.</summary>
@@ -33,9 +30,8 @@ internal static class DefaultsMarkers
         Decode(version.IsAdopted, version.HasLegacyDefaults, version.Flags.ContainsKey(Flag));
 
     /// <summary>For an app without a release.</summary>
-    public static MissingDefaults OfDeployments(IEnumerable<ResourceObject> stored)
+    public static MissingDefaults OfDeployments(List<JsonObject> deployments)
     {
-        var deployments = stored.Select(one => one.ToDocument()).ToList();
         var hasLinks = deployments.Exists(one => one.Flag("spec", "template", "spec", "enableServiceLinks") != false);
         var hasFlag = deployments.TrueForAll(one => one.At("metadata", "annotations", Flag) is not null);
         return Decode(deployments.Exists(PredatesReleases), hasLinks, hasFlag);

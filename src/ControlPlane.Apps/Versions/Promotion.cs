@@ -37,6 +37,9 @@ internal static class Promotion
                 if (volumes[name] is JsonObject shared) shared.Restore("size", volume as JsonObject ?? []);
                 else volumes[name] = volume?.DeepClone();
             }
+
+            // It has no effect on one replica with a volume, and is invalid there.
+            if (settings.Count("volumes") > 0 && !(settings.Number("replicas") > 1)) settings.Remove("drain");
         }
 
         var promoted = new AppSettings(merged);
@@ -70,6 +73,7 @@ internal static class Promotion
             if (own.Count == 0 || volume.Document is not JsonObject entry) continue;
             entry.Restore("claim", own[0] as JsonObject ?? []);
             entry.Restore("backup", own.Find(one => one.At("backup") is not null) as JsonObject ?? []);
+            if (entry.Has("claim")) entry.Remove("size");
         }
     }
 

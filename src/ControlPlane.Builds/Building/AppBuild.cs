@@ -3,9 +3,9 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Views;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Builds.Access;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Images.Publishing;
 

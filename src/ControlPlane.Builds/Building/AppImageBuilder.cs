@@ -2,9 +2,9 @@ using System.Security.Cryptography;
 using System.Text;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Builds.Access;
 using ControlPlane.Builds.Planning;
 using ControlPlane.Builds.Recipes;
 using ControlPlane.Cli.Runtime;
@@ -19,10 +19,9 @@ namespace ControlPlane.Builds.Building;
 /// <param name="target">The app's repository.</param>
 /// <param name="hasDefaultPort">Whether an image's <c>EXPOSE</c> may replace the app's port.</param>
 internal sealed class AppImageBuilder(
-    DeployRequest request, AppSession session, ImagePublisher publisher, ImageReference target, bool hasDefaultPort)
-    : IDisposable
+    DeployRequest request, Cluster cluster, Terminal terminal, ImagePublisher publisher, ImageReference target,
+    bool hasDefaultPort) : IDisposable
 {
-    private readonly Terminal _terminal = session.Terminal;
     private DockerfileBuild? _dockerfileBuild;
 
     /// <summary>Values of <see cref="DeployFlags.Dependencies"/> beside the current one, newest first.</summary>
@@ -46,7 +45,7 @@ internal sealed class AppImageBuilder(
         if (plan is LayerPlan layered) return await PrepareLayerAsync(layered, files, app, current, stop);
         if (plan is DockerfilePlan { Dockerfile: var dockerfile })
         {
-            var build = new DockerfileBuild(request, $"localhost/controlplane/{app.Namespace}/{app.Name}", _terminal);
+            var build = new DockerfileBuild(request, $"localhost/controlplane/{app.Namespace}/{app.Name}", terminal);
             _dockerfileBuild = build;
             return (app, async () => Prebuilt(app, await build.RunAsync(dockerfile, files, publisher, stop)));
         }
@@ -57,7 +56,7 @@ internal sealed class AppImageBuilder(
 
     /// <summary>Pushes by digest: the tag moves only once the release has succeeded.</summary>
     public Task PushAsync(PreparedImage image, CancellationToken stop) =>
-        ImagePush.PushAsync(publisher, image, Pin(image), _terminal, stop);
+        ImagePush.PushAsync(publisher, image, Pin(image), terminal, stop);
 
     public void Dispose() => _dockerfileBuild?.Dispose();
 
@@ -68,7 +67,7 @@ internal sealed class AppImageBuilder(
         var isOwn = current?.Image.Split('@') is [var repository, var digest] && !digest.Contains('/')
             && repository == $"{target.Registry}/{target.Repository}";
         var bases = new BaseImages(
-            plan, isOwn ? current : null, name => ReadAsync("--from", name, stop), _terminal.Error);
+            plan, isOwn ? current : null, name => ReadAsync("--from", name, stop), terminal.Error);
         var basis = Basis ??= await bases.ChooseAsync();
         var baseName = bases.Describe(basis);
         app = app with { Flags = new Dictionary<string, string>(app.Flags) { [DeployFlags.Base] = baseName } };
@@ -107,7 +106,7 @@ internal sealed class AppImageBuilder(
         {
             // The build's pod runs on the base image, so its node must be able to pull that.
             await PushAsync(basis, stop);
-            var build = new AppBuild(session.Cluster, session.Store, _terminal, request.Timeout);
+            var build = new AppBuild(cluster, new(cluster.Client, app.Namespace, app.Name), terminal, request.Timeout);
             var onBase = app with { Image = $"{Pin(basis)}", UserId = user };
             return await publisher.PackAsync(output => build.RunAsync(onBase, script, input, output, stop), stop);
         }
@@ -140,7 +139,7 @@ internal sealed class AppImageBuilder(
     private async Task<string> ReadBuildVariablesAsync(AppVersion app, CancellationToken stop)
     {
         if (app.Settings.Build.Config is not [_, ..] names) return "";
-        var secret = await session.Cluster.Client.FindAsync(
+        var secret = await cluster.Client.FindAsync(
             new ResourceKey(Secret.Resource, app.Namespace, $"{app.Name}-env"), stop);
         var data = secret?.ToDocument().At("data");
         return string.Concat(names.Select(name => $"\0{secret?.Uid}\0{name}={data.Text(name)}"));
@@ -172,7 +171,7 @@ internal sealed class AppImageBuilder(
         try
         {
             var image = await publisher.ResolveAsync(target with { Tag = null, Digest = digest }, stop);
-            _terminal.Out.WriteLine("Reusing the installed packages; --rebuild installs them again");
+            terminal.Out.WriteLine("Reusing the installed packages; --rebuild installs them again");
             return image;
         }
         catch (IOException gone) when (gone.InnerException is RegistryException { Failure: RegistryFailure.Rejected })
@@ -194,7 +193,7 @@ internal sealed class AppImageBuilder(
         if (hasDefaultPort && image.ExposedPorts is [var lowest, ..] exposed && !exposed.Contains(port))
         {
             port = lowest;
-            _terminal.Error.WriteLine($"Using the port {port}, which the image exposes; --port chooses another");
+            terminal.Error.WriteLine($"Using the port {port}, which the image exposes; --port chooses another");
         }
 
         return new(app with { Image = $"{Pin(image)}", UserId = user, Port = port }, image);
@@ -205,11 +204,11 @@ internal sealed class AppImageBuilder(
         // An archive in the app's directory must not be packed on top of itself.
         var directory = request.Directory;
         var archive = DeployPlanner.IsArchive(from) ? SlashPath.FromLocal(Path.GetRelativePath(directory, from)) : null;
-        var layer = await ProgressIndicator.ShowAsync(_terminal, "packing",
+        var layer = await ProgressIndicator.ShowAsync(terminal, "packing",
             Task.Run(() => publisher.Pack(directory, files.Where(path => path != archive), stop), stop));
 
         // The standard output of a dry run has only the objects, so that it can be piped to `apply`.
-        var output = request.IsDryRun ? _terminal.Error : _terminal.Out;
+        var output = request.IsDryRun ? terminal.Error : terminal.Out;
         var noun = layer.FileCount == 1 ? "file" : "files";
         output.WriteLine($"Packed {layer.FileCount} {noun} ({ByteSize.Format(layer.SizeBytes)}) on {from}");
         return layer;
@@ -220,12 +219,12 @@ internal sealed class AppImageBuilder(
         if (!DeployPlanner.IsArchive(image))
         {
             var resolving = publisher.ResolveAsync(ImagePush.ParseName(flag, image), stop);
-            return await ProgressIndicator.ShowAsync(_terminal, $"reading {image}", resolving);
+            return await ProgressIndicator.ShowAsync(terminal, $"reading {image}", resolving);
         }
 
         if (!Path.Exists(image)) throw new InputException($"{flag}: {image} does not exist");
         var reading = publisher.ReadArchiveAsync(image, stop);
-        return await ProgressIndicator.ShowAsync(_terminal, $"reading {image}", reading) is [var only] ? only
+        return await ProgressIndicator.ShowAsync(terminal, $"reading {image}", reading) is [var only] ? only
             : throw new InputException($"{flag}: {image} must contain exactly one image");
     }
 

@@ -34,16 +34,6 @@ internal sealed class HistoryPrinter(
     /// <summary>Called if the first read finds no line. It may throw to reject a misspelled name.</summary>
     public Func<Task>? OnEmpty { get; init; }
 
-    /// <summary>Returns a notice as a sentence that names its node, and the text of any other line.</summary>
-    public static string Describe(HistoryLine line) => line.Kind switch
-    {
-        HistoryKind.MissingNode => $"the log history of node {line.Node} is missing: {line.Text}",
-        HistoryKind.Gap when line.Node is null => line.Text,
-        HistoryKind.Gap => $"lines of {line.Pod ?? line.Source ?? "this namespace"} on node {line.Node} before "
-            + $"{Timestamps.Format(line.Time)} may be missing: {line.Text}",
-        _ => line.Text,
-    };
-
     /// <exception cref="UserException">No node responded, and the log is not followed.</exception>
     public async Task PrintAsync(HistoryQuery query, bool follows, CancellationToken stop)
     {
@@ -108,10 +98,10 @@ internal sealed class HistoryPrinter(
                     break;
                 case HistoryKind.MissingNode:
                     _missingNodeCount++;
-                    Warn(line.Label, Describe(line));
+                    Warn(line.Label, line.Describe());
                     break;
                 case HistoryKind.Gap:
-                    Warn($"{line.Node}/{line.Log}", Describe(line));
+                    Warn($"{line.Node}/{line.Log}", line.Describe());
                     break;
                 default:
                     hasNodeLines |= line.Node is not null;

@@ -1,8 +1,9 @@
 using System.CommandLine;
-using ControlPlane.Apps.Operations;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
+using ControlPlane.Cli.Apps.Operations;
+using ControlPlane.Cli.Apps.Sessions;
 using ControlPlane.Cli.Git;
 using ControlPlane.Cli.Runtime;
 
@@ -27,6 +28,8 @@ internal sealed class AppCommand(Terminal terminal)
         Report("status", "Show the current release, URL, health, processes and traffic.", AppReports.StatusAsync),
         Report("releases", "List the retained releases and the failed deploys.", AppReports.ReleasesAsync),
         Rollback(),
+        Define(new("abort", "Stop the release that is under way, and return to the last good one."),
+            (app, _, stop) => AppChanges.AbortAsync(app, stop)),
         new Command("config", "Read and change the environment variables.") { Set(), Unset(), Get() },
         new Command("domains", "List and change the host names.")
         {
@@ -96,8 +99,9 @@ internal sealed class AppCommand(Terminal terminal)
                 (var isKept, _) => isKept,
             };
             app.NameTarget();
-            var releaser = await app.ReleaserAsync(stop);
-            await app.AnnounceAsync(await releaser.RollBackAsync(number, stop, keepsConfig), stop);
+            await app.Store.ReleaseAsync(number, stop);
+            var request = new AppRequest { Action = AppAction.Rollback, Release = number, KeepConfig = keepsConfig };
+            await app.AnnounceAsync(await app.NewRequests().RunAsync(request, stop), stop);
         });
     }
 
@@ -265,7 +269,7 @@ internal sealed class AppCommand(Terminal terminal)
             var count = parsed.GetValue(keep);
             if (count < 1) throw new InputException($"--keep: {count} is invalid; the current release needs 1 or more");
             await confirmation.RequireAsync(parsed, $"all but the last {count} releases of {app.Store.Name}", stop);
-            await (await app.ReleaserAsync(stop)).DropReleasesAsync(count, stop);
+            await app.NewRequests().RunAsync(new AppRequest { Action = AppAction.Prune, Keep = count }, stop);
         });
     }
 
@@ -273,7 +277,7 @@ internal sealed class AppCommand(Terminal terminal)
     {
         var confirm = new Option<string?>("--confirm") { Description = "The app's name, again", HelpName = "NAME" };
         return Define(new("destroy", "Delete an app with its config, images, volumes and databases.") { confirm },
-            (app, parsed, stop) => parsed.GetValue(confirm) == app.Store.Name ? AppChanges.DestroyAsync(app, stop)
+            (app, parsed, stop) => parsed.GetValue(confirm) == app.Store.Name ? AppDestruction.RunAsync(app, stop)
                 : throw new InputException($"this deletes the app's data too; add --confirm {app.Store.Name}"));
     }
 

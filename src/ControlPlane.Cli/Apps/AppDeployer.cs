@@ -1,18 +1,18 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Rollouts;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Builds.Access;
 using ControlPlane.Builds.Building;
 using ControlPlane.Builds.Planning;
 using ControlPlane.Builds.Recipes;
 using ControlPlane.Builds.Sources;
+using ControlPlane.Cli.Apps.Operations;
+using ControlPlane.Cli.Apps.Sessions;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
@@ -22,7 +22,11 @@ namespace ControlPlane.Cli.Apps;
 /// <summary>Builds a directory, releases it as an app, and prints its URL.</summary>
 internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
 {
-    private const int DefaultPort = 8080;
+    // The user waits for the build's error.
+    private static readonly TimeSpan ReportTimeout = TimeSpan.FromSeconds(3);
+
+    /// <summary>If set, gets the App as YAML, and nothing is released.</summary>
+    public Terminal? ManifestOutput { get; init; }
 
     /// <param name="connect">Called once the directory's files are valid. The deployer disposes the result.</param>
     /// <exception cref="UserException">The input is invalid, or the build or the release has failed.</exception>
@@ -31,12 +35,10 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var definition = AppDefinition.Read(request);
         var name = AppNameResolver.ForDeploy(request.Name, request.Directory);
         var files = request.Image is null ? await FileSelection.SelectAsync(request, stop) : new([], []);
-        var isDryRun = request.IsDryRun;
-        var timeout = request.Timeout;
         using var cluster = connect();
         var store = new AppStore(cluster.Client, cluster.Namespace, name);
-        var session = new AppSession(cluster, store, terminal, timeout) { Registries = request.Registries };
-        if (!isDryRun) session.NameTarget();
+        var session = new AppSession(cluster, store, terminal, request.Timeout) { Registries = request.Registries };
+        if (!request.IsDryRun) session.NameTarget();
         var last = (await store.ReleasesAsync(stop)).LastOrDefault();
         await PushGuard.CheckAsync(request.Push, last, definition.Settings, stop);
         var current = last?.Version;
@@ -54,7 +56,6 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         var givenPort = plan.Flags.GetValueOrDefault(DeployPlanner.PortFlag);
         var port = await PortAsync(givenPort, cluster, stop);
         var target = TargetOf(store);
-
         var app = new AppVersion(name, cluster.Namespace, $"{target}", plan.Processes, port)
         {
             Flags = plan.Flags,
@@ -67,25 +68,29 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
 
         var mirrors = ImagePush.ParseMirrors(request.Registries);
         using var publisher = await ImagePush.NewPublisherAsync(cluster, mirrors, terminal, stop);
-        using var builder = new AppImageBuilder(request, session, publisher, target, givenPort is null && port != 0);
+        var hasDefaultPort = givenPort is null && port != 0;
+        using var builder = new AppImageBuilder(request, cluster, terminal, publisher, target, hasDefaultPort);
         (app, var buildAsync) = await builder.PrepareAsync(plan, files.Paths, app, current, stop);
 
-        // The release validates again under its lock. This check fails before minutes are spent on a build.
-        await ValidateAsync(store, app, origin, stop);
-        if (isDryRun)
+        // The controller validates again. This check fails before minutes are spent on a build.
+        await ValidateAsync(session, app, origin, stop);
+        if (request.IsDryRun)
         {
             await WarnOfLostFilesAsync(store, app, plan, files, image: null, stop);
-            Print(new([.. app.NewObjects(timeout)]), request.OutputFormat);
+            Print(new([.. app.NewObjects(request.Timeout)]), request.OutputFormat);
             return;
         }
 
-        (app, var image) = await RecordingFailureAsync(session, async () =>
-        {
-            var (version, built) = await buildAsync();
-            await builder.PushAsync(built, stop);
-            return (version, built);
-        }, stop);
+        (app, var image) = await BuildAsync(session, builder, buildAsync, stop);
         await WarnOfLostFilesAsync(store, app, plan, files, image, stop);
+        if (ManifestOutput is { } output)
+        {
+            var tagged = target with { Tag = AppDestruction.ManifestTagPrefix + image.Digest.Hex[..12] };
+            await ImagePush.PushAsync(publisher, image, tagged, terminal, stop);
+            await PrintManifestAsync(output, session, app, stop);
+            return;
+        }
+
         var release = await ReleaseAsync(session, app, stop);
 
         // AnnounceAsync moves the tag only in the cluster's own registry.
@@ -95,18 +100,27 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         await session.AnnounceAsync(release, stop);
     }
 
-    private async Task ValidateAsync(AppStore store, AppVersion app, string? origin, CancellationToken stop)
+    private async Task ValidateAsync(AppSession session, AppVersion app, string? origin, CancellationToken stop)
     {
         var isNameChosen = request.Name is not null && !request.IsCommit;
         if (!isNameChosen)
         {
             // A remote names its app, and CI pushes one repository to several.
             var compared = request.Push is null ? origin : null;
-            await RenameGuard.RequireNoRenameAsync(store, request.Directory, compared, stop);
+            await RenameGuard.RequireNoRenameAsync(session.Store, request.Directory, compared, stop);
         }
 
-        await AppRollout.ValidateAsync(store, app, stop);
-        await DatabaseProvisioner.ValidateAsync(store, app, null, stop);
+        await new SpecRelease(session, stop).CheckAsync(app);
+    }
+
+    private static async Task PrintManifestAsync(
+        Terminal output, AppSession session, AppVersion app, CancellationToken stop)
+    {
+        var manifest = AppSpecs.ManifestOf(await new SpecRelease(session, stop).SpecOfAsync(app), app.Name);
+
+        // A pod can pull only its own namespace's images from the cluster's registry.
+        manifest.Metadata()["namespace"] = app.Namespace;
+        output.WriteYaml(new JsonArray(manifest));
     }
 
     private DeployPlan Complete(DeployPlan plan, AppDefinition definition, List<string> paths)
@@ -143,17 +157,22 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         terminal.Error.WriteLines(lost.Describe());
     }
 
-    // A build runs before the lock is acquired, so the releaser does not see it fail.
-    private async Task<T> RecordingFailureAsync<T>(AppSession session, Func<Task<T>> build, CancellationToken stop)
+    // The controller does not see a build fail.
+    private async Task<BuiltApp> BuildAsync(
+        AppSession session, AppImageBuilder builder, Func<Task<BuiltApp>> build, CancellationToken stop)
     {
-        var user = (await session.ContextAsync(stop)).User;
         try
         {
-            return await build();
+            var built = await build();
+            await builder.PushAsync(built.Image, stop);
+            return built;
         }
-        catch (Exception failure)
+        catch (Exception failure) when (ManifestOutput is null)
         {
-            await new FailedDeploys(session.Store, $"{Guid.NewGuid()}", request.Description, user).RecordAsync(failure);
+            using var limit = new CancellationTokenSource(ReportTimeout);
+            var reason = failure is OperationCanceledException ? "it was canceled" : failure.Message;
+            await session.NewRequests().ReportFailureAsync(request.Description, reason, limit.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
     }
@@ -198,17 +217,17 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
         return target;
     }
 
-    private async Task<AppRelease> ReleaseAsync(AppSession session, AppVersion app, CancellationToken stop)
+    private async Task<AppOperation> ReleaseAsync(AppSession session, AppVersion app, CancellationToken stop)
     {
-        var releaser = await session.ReleaserAsync(stop);
-        return await releaser.ReleaseAsync(async () =>
+        var (result, _) = await new SpecRelease(session, stop).RunAsync(request.Description, async () =>
         {
             // Another push may have been released during the build.
             var current = (await session.Store.ReleasesAsync(stop)).LastOrDefault();
             var warning = await PushGuard.CheckAsync(request.Push, current, app.Settings, stop);
             if (warning is not null) terminal.Error.WriteLine($"warning: {warning}");
-            return new(app, await session.Store.ConfigAsync(null, stop), request.Description);
-        }, stop);
+            return app;
+        });
+        return result;
     }
 
     private static async Task<int> PortAsync(string? given, Cluster cluster, CancellationToken stop)
@@ -224,11 +243,11 @@ internal sealed class AppDeployer(DeployRequest request, Terminal terminal)
             // Pods of a rootless node share its network, where two versions cannot listen on the same port.
             var nodes = await cluster.Client.ListAsync(
                 Node.Resource, new(null, $"{RuntimeLabels.Rootless}=true"), stop);
-            return nodes.Items.Count > 0 ? 0 : DefaultPort;
+            return nodes.Items.Count > 0 ? 0 : AppSpecs.DefaultPort;
         }
         catch (ApiException denied) when (denied.Status.Code == 403)
         {
-            return DefaultPort;
+            return AppSpecs.DefaultPort;
         }
     }
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
-using ControlPlane.Apps.Operations;
-using ControlPlane.Apps.Sessions;
+using ControlPlane.Cli.Apps.Operations;
+using ControlPlane.Cli.Apps.Sessions;
 
 namespace ControlPlane.Cli.Apps;
 

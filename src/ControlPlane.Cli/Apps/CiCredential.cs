@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.ApiServer.Authentication;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Cli.Access;
+using ControlPlane.Cli.Apps.Sessions;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Client.Configuration;
 

@@ -1,9 +1,8 @@
 using System.CommandLine;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Operations;
-using ControlPlane.Apps.Sessions;
+using ControlPlane.Cli.Apps.Operations;
+using ControlPlane.Cli.Apps.Sessions;
 using ControlPlane.Cli.Backups;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Cli.Runtime.Follow;

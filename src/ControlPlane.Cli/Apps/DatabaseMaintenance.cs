@@ -1,12 +1,13 @@
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Rollouts;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Builds.Access;
 using ControlPlane.Builds.Planning;
+using ControlPlane.Cli.Apps.Operations;
+using ControlPlane.Cli.Apps.Sessions;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Databases.Planning;
@@ -36,7 +37,7 @@ internal sealed class DatabaseMaintenance(DatabaseSession database, Cancellation
         {
             try
             {
-                var server = await DatabaseDriver.FindAsync(app.Store, declared.Name, stop);
+                var server = await DatabaseRequests.FindAsync(app.Store, declared.Name, stop);
                 var image = (declared.Objects with { Spec = server?.Spec ?? declared.Objects.Spec }).Image;
                 var name = ImagePush.ParseName("image", image);
                 if (name.Digest is not null || !IsInUse(name.Registry)) continue;
@@ -60,21 +61,24 @@ internal sealed class DatabaseMaintenance(DatabaseSession database, Cancellation
     public async Task RotateAsync()
     {
         var objects = await database.ObjectsAsync(stop);
-        App.Terminal.Error.WriteLine("Apps cannot connect until they are released. If this command is interrupted, "
-            + "`controlplane app status` warns until then.");
-        await database.RequestAsync(objects, new() { Action = DatabaseAction.Rotate }, stop);
+        await Store.RequireAdoptedAsync(stop);
+        App.Terminal.Error.WriteLine("Apps cannot connect until the cluster has released them, which follows at once.");
+        var token = await database.RequestAsync(objects, new() { Action = DatabaseAction.Rotate }, stop);
         App.Terminal.Out.WriteLine($"Replaced the passwords of {Engine}");
+        var server = await Store.Client.GetAsync<DatabaseServer>(Store.Namespace, objects.Name, stop);
         var failures = new List<string>();
-        var context = await App.ContextAsync(stop);
-        foreach (var name in RotationRelease.AppsOf(objects.Name, objects.Spec))
+        foreach (var name in Rotations.AppsOf(server))
         {
+            var client = App with { Store = Store with { Name = name } };
             try
             {
-                await RotationRelease.RunAsync(context with { Store = Store with { Name = name } }, objects.Name, stop);
+                if (await client.Store.FindAppAsync(stop) is not { Status.Release: not null }) continue;
+                if (Rotations.IsGranted(server, token)) await client.NewRequests().FollowAsync(token, stop);
+                else failures.Add($"{name}: your role may not release it");
             }
-            catch (UserException failure)
+            catch (Exception failure) when (failure is UserException or ApiException { Status.Code: 403 })
             {
-                failures.Add($"{name}: {failure.Summary}");
+                failures.Add($"{name}: {(failure as UserException)?.Summary ?? failure.Message}");
             }
         }
 
@@ -171,24 +175,18 @@ internal sealed class DatabaseMaintenance(DatabaseSession database, Cancellation
         await ReleaseAsync(target);
     }
 
-    // A release checks its version against the data, so the current one must have the new version.
+    // Such a release takes the data's version, so that the list of releases shows the change.
     private async Task ReleaseAsync(DatabaseObjects target)
     {
         var release = (await Store.ReleasesAsync(stop)).LastOrDefault();
         if (AppDatabase.Find(release?.Version, database.Engine)?.Name != target.Name) return;
-        await (await App.ReleaserAsync(stop)).ReleaseAsync(async () =>
-        {
-            var version = await Store.RunningAsync(stop);
-            var all = version.Settings.Databases.Select(one => one.Engine == database.Engine && one.Server is null
-                ? one.WithVersion(target.Version, target.Spec.Image) : one);
-            version = version with { Settings = version.Settings.WithDatabases(all) };
-            return new(version, await Store.ConfigAsync(null, stop), $"Use {Engine} {target.Version}");
-        }, stop);
+        var request = new AppRequest { Action = AppAction.Configure, Description = $"Use {Engine} {target.Version}" };
+        await App.NewRequests().RunAsync(request, stop);
     }
 
     private async Task<string> WithPatroniAsync(DatabaseObjects objects, string image)
     {
         var basis = objects with { Spec = objects.Spec with { Image = image } };
-        return await new MemberPreflight(await App.ContextAsync(stop), basis, stop).ChooseImageAsync();
+        return await new MemberPreflight(App, basis, stop).ChooseImageAsync();
     }
 }

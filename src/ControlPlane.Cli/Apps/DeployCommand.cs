@@ -51,6 +51,11 @@ internal sealed class DeployCommand(Terminal terminal)
 
     private readonly Option<bool> _dryRun = new("--dry-run") { Description = "Print the objects and change nothing" };
 
+    private readonly Option<bool> _manifest = new("--manifest")
+    {
+        Description = "Build and push the image, and print the App for Git instead of releasing it",
+    };
+
     private readonly OutputOption _output = new(formats: ["yaml", "json", "files"])
     {
         Description = "Output of --dry-run: yaml, json, or files for the image's files (default: yaml)",
@@ -66,10 +71,11 @@ internal sealed class DeployCommand(Terminal terminal)
             controlplane deploy --from node:22-slim --host shop.example.com
             controlplane deploy --image ghcr.io/team/shop:2 --name shop
             controlplane deploy --dry-run -o yaml
+            controlplane deploy --manifest > ../gitops/shop.yaml
             """)
         {
             _directory, _from, _image, _command, _name, _host, _port, _registry, _registries, _commit, _timeout,
-            _rebuild, _dryRun, _output, _push,
+            _rebuild, _dryRun, _manifest, _output, _push,
         };
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, stop) =>
@@ -77,6 +83,11 @@ internal sealed class DeployCommand(Terminal terminal)
             if (parsed.GetValue(_output) is not null && !parsed.GetValue(_dryRun))
             {
                 throw new InputException("--output requires --dry-run");
+            }
+
+            if (parsed.GetValue(_manifest) && parsed.GetValue(_dryRun))
+            {
+                throw new InputException("--manifest pushes an image, and --dry-run changes nothing; remove one");
             }
 
             var directory = Path.TrimEndingDirectorySeparator(
@@ -127,7 +138,9 @@ internal sealed class DeployCommand(Terminal terminal)
 
         try
         {
-            await new AppDeployer(request, terminal).DeployAsync(() => options.Connect(parsed, terminal), stop);
+            var deployer = !parsed.GetValue(_manifest) ? new AppDeployer(request, terminal)
+                : new AppDeployer(request, terminal.OnlyToError()) { ManifestOutput = terminal };
+            await deployer.DeployAsync(() => options.Connect(parsed, terminal), stop);
         }
         catch (IOException full) when (full.HResult == NoSpaceErrno)
         {

@@ -17,7 +17,7 @@ internal static class RenameGuard
     public static async Task RequireNoRenameAsync(
         AppStore store, string directory, string? origin, CancellationToken stop)
     {
-        var isNew = (await store.ReleasesAsync(stop)).Count == 0;
+        var isNew = await store.FindRecordedAsync(stop) is null;
         if (!isNew) return;
         var releases = await store.Client.ListAsync(ConfigMap.Resource, new(store.Namespace, AppRelease.Label), stop);
         var earlier = releases.Items.Where(release => MayBeFrom(directory, release) || MayHave(origin, release))

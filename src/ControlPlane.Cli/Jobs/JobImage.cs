@@ -1,8 +1,8 @@
 using ControlPlane.Api.Kinds.ImageTags;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Builds.Access;
 using ControlPlane.Builds.Building;
 using ControlPlane.Builds.Planning;
 using ControlPlane.Builds.Recipes;
@@ -73,14 +73,14 @@ internal sealed record JobImage(string Name, long UserId = AppBuild.DefaultUserI
         terminal.Error.WriteLines(plan.Warnings.Concat(files.Warnings).Select(warning => $"warning: {warning}"));
         var target = ImagePush.ParseName("--namespace", $"{ImageTag.RegistryHost}/{cluster.Namespace}/{BuildName}");
         var store = new AppStore(cluster.Client, cluster.Namespace, BuildName);
-        var session = new AppSession(cluster, store, terminal, job.BuildTimeout);
         var app = new AppVersion(BuildName, cluster.Namespace, $"{target}", plan.Processes, Port: 0)
         {
             Flags = plan.Flags,
             Settings = settings,
             UserId = settings.UserId,
         };
-        return await new JobImageBuilder(request, session, publisher, target).BuildAsync(plan, files.Paths, app, stop);
+        var builder = new JobImageBuilder(request, cluster, terminal, publisher, target);
+        return await builder.BuildAsync(plan, files.Paths, app, stop);
     }
 
     // The image is not copied: one with CUDA would fill the cluster's registry.

@@ -1,8 +1,8 @@
 using ControlPlane.Api.Kinds.ImageTags;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Builds.Building;
 using ControlPlane.Builds.Planning;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;
 using ControlPlane.Images.Registries;
@@ -12,11 +12,11 @@ namespace ControlPlane.Cli.Jobs;
 /// <summary>Builds and pushes a job's image, from the base, packages and data of earlier jobs where it can.</summary>
 /// <param name="target">The repository of the namespace's jobs.</param>
 internal sealed class JobImageBuilder(
-    DeployRequest request, AppSession session, ImagePublisher publisher, ImageReference target)
+    DeployRequest request, Cluster cluster, Terminal terminal, ImagePublisher publisher, ImageReference target)
 {
     private const string PackagesPrefix = "packages.";
 
-    private readonly ImageIndex _index = new(session.Cluster.Client, session.Cluster.Namespace);
+    private readonly ImageIndex _index = new(cluster.Client, cluster.Namespace);
 
     public async Task<JobImage> BuildAsync(DeployPlan plan, List<string> files, AppVersion app, CancellationToken stop)
     {
@@ -30,13 +30,13 @@ internal sealed class JobImageBuilder(
                 : SlashPath.FromLocal(Path.GetRelativePath(request.Directory, layered.From));
             files = files.FindAll(path => path != archive);
             files = data.Split(files, keepsSources: layered.Dependencies?.ProjectScript is not null);
-            if (data.Summary is { } summary) session.Terminal.Error.WriteLine(summary);
+            if (data.Summary is { } summary) terminal.Error.WriteLine(summary);
             if (!request.Rebuilds) await data.FindEarlierAsync(digest => FindAsync(digest, stop));
         }
 
         var baseKey = BaseKeyOf(layered);
         var packages = _index.Entries.Where(entry => entry.Key.StartsWith(PackagesPrefix, StringComparison.Ordinal));
-        using var builder = new AppImageBuilder(request, session, publisher, target, hasDefaultPort: false)
+        using var builder = new AppImageBuilder(request, cluster, terminal, publisher, target, hasDefaultPort: false)
         {
             KnownDependencies = [.. packages.Select(entry => $"{entry.Key[PackagesPrefix.Length..]}@{entry.Value}")],
             Basis = baseKey is null || request.Rebuilds ? null : await FindAsync(_index.Find(baseKey), stop),
@@ -44,7 +44,7 @@ internal sealed class JobImageBuilder(
         };
         if (builder.Basis is not null)
         {
-            session.Terminal.Error.WriteLine($"Using {layered!.From} as in earlier jobs; --rebuild updates it");
+            terminal.Error.WriteLine($"Using {layered!.From} as in earlier jobs; --rebuild updates it");
         }
 
         var (_, buildAsync) = await builder.PrepareAsync(plan, files, app, current: null, stop);
@@ -56,7 +56,7 @@ internal sealed class JobImageBuilder(
         data.Record(built.Image);
         if (await _index.SaveAsync(stop) is { } problem)
         {
-            session.Terminal.Error.WriteLine($"warning: the next job will reuse nothing of this image: {problem}");
+            terminal.Error.WriteLine($"warning: the next job will reuse nothing of this image: {problem}");
         }
 
         // Another image may have its settings or data in its own home.

@@ -2,8 +2,8 @@ using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Apps.Settings;
+using ControlPlane.Cli.Apps.Sessions;
 using ControlPlane.Cli.Runtime;
 
 namespace ControlPlane.Cli.Jobs;

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using ControlPlane.Apps.Operations;
+using ControlPlane.Cli.Apps.Operations;
 using ControlPlane.Cli.Runtime;
 
 namespace ControlPlane.Cli.Jobs;

@@ -2,9 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Net.WebSockets;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Apps.Sessions;
 using ControlPlane.Cli.Runtime;
-using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Cli.Jobs;
 
@@ -13,6 +11,12 @@ internal sealed class PortForwarder(Cluster cluster, Terminal terminal) : IAsync
 {
     private const string TaskName = "port-forward";
     private const int ChunkBytes = 32 << 10;
+
+    // The channels of v4.channel.k8s.io. Each starts with the port's two bytes.
+    private const byte Data = 0;
+    private const int PrefixBytes = 2;
+
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(30);
 
     private readonly TaskSupervisor _tasks = new(NullLogger.Instance, TimeProvider.System);
     private readonly List<TcpListener> _listeners = [];
@@ -58,7 +62,7 @@ internal sealed class PortForwarder(Cluster cluster, Terminal terminal) : IAsync
         try
         {
             client.NoDelay = true;
-            using var remote = await new ForwardedRequest(cluster.Connection).ConnectAsync(pod, port, stop);
+            using var remote = await ConnectAsync(pod, port, stop);
             using var ending = CancellationTokenSource.CreateLinkedTokenSource(stop);
 
             // The protocol has no half-close, so the end of either side ends both.
@@ -73,10 +77,19 @@ internal sealed class PortForwarder(Cluster cluster, Terminal terminal) : IAsync
         }
     }
 
+    private Task<WebSocket> ConnectAsync(Pod pod, int port, CancellationToken stop)
+    {
+        var api = cluster.Connection;
+        var url = $"ws{api.CurrentServer.AbsoluteUri["http".Length..].TrimEnd('/')}/api/v1/namespaces/"
+            + $"{pod.Metadata.Namespace}/pods/{pod.Metadata.Name}/portforward?ports={port}";
+        return ApiSockets.ConnectAsync(
+            api.Config, new(url), ConnectTimeout, options => options.AddSubProtocol("v4.channel.k8s.io"), stop);
+    }
+
     private static async Task SendAsync(Stream local, WebSocket remote, CancellationToken stop)
     {
         var buffer = new byte[ChunkBytes];
-        buffer[0] = ForwardedRequest.Data;
+        buffer[0] = Data;
         while (await local.ReadAsync(buffer.AsMemory(1), stop) is > 0 and var count)
         {
             await remote.SendAsync(buffer.AsMemory(0, count + 1), WebSocketMessageType.Binary, true, stop);
@@ -86,10 +99,10 @@ internal sealed class PortForwarder(Cluster cluster, Terminal terminal) : IAsync
     private static async Task ReceiveAsync(WebSocket remote, Stream local, CancellationToken stop)
     {
         var messages = new MessageSocket(remote, 4 * ChunkBytes);
-        var headerBytes = 1 + ForwardedRequest.PrefixBytes;
+        var headerBytes = 1 + PrefixBytes;
         while (await messages.ReceiveAsync(stop) is (_, { Length: > 0 } bytes))
         {
-            if (bytes.Span[0] != ForwardedRequest.Data) continue;
+            if (bytes.Span[0] != Data) continue;
             await local.WriteAsync(bytes[headerBytes..], stop);
             headerBytes = 1;
         }

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using ControlPlane.Api.Kinds.ImageTags;
-using ControlPlane.Apps.Sessions;
+using ControlPlane.Builds.Access;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Images;
 using ControlPlane.Images.Publishing;

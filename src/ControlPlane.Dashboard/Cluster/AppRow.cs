@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Api.Kinds.Apps;
 
 namespace ControlPlane.Dashboard.Cluster;
 
@@ -7,14 +8,20 @@ public sealed record AppRow(AppKey Key, Uri? Url, ImmutableArray<ReleaseRow> Rel
 {
     public ReleaseRow Current => Releases[0];
 
-    public static ImmutableArray<AppRow> Among(
+    public static ImmutableArray<AppRow> Among(IEnumerable<ResourceObject> apps,
         IEnumerable<ResourceObject> configMaps, IEnumerable<ResourceObject> ingresses, IAppAccess access)
     {
         var ingressByApp = ingresses.ToDictionary(ingress => new AppKey(ingress.Namespace!, ingress.Name));
-        return [.. configMaps.Select(access.ReleaseOf).OfType<ReleaseRow>().GroupBy(release => release.App)
-            .OrderBy(app => app.Key.Address, StringComparer.Ordinal)
-            .Select(app => new AppRow(
-                app.Key, ingressByApp.TryGetValue(app.Key, out var ingress) ? access.UrlOf(ingress) : null,
-                [.. app.OrderByDescending(release => release.Number)]))];
+        var recordsByApp = configMaps.ToLookup(map => new AppKey(map.Namespace!, map.Name.Split('.')[0]));
+        return
+        [
+            .. (from app in apps
+                let key = new AppKey(app.Namespace!, app.Name)
+                let releases = access.ReleasesOf(app.As<App>(), recordsByApp[key]).Reverse().ToImmutableArray()
+                where !releases.IsEmpty
+                let ingress = ingressByApp.GetValueOrDefault(key)
+                let url = ingress is null ? null : access.UrlOf(ingress)
+                select new AppRow(key, url, releases)).OrderBy(row => row.Key.Address, StringComparer.Ordinal),
+        ];
     }
 }

@@ -1,10 +1,12 @@
+using ControlPlane.Api.Kinds.Apps;
+
 namespace ControlPlane.Dashboard.Cluster;
 
 /// <summary>Reads and operates the apps of <c>controlplane deploy</c>, as one user.</summary>
 public interface IAppAccess
 {
-    /// <returns>Null if the ConfigMap is not a valid release.</returns>
-    ReleaseRow? ReleaseOf(ResourceObject configMap);
+    /// <summary>Returns the app's intact releases, oldest first, given the ConfigMaps of their names.</summary>
+    internal IEnumerable<ReleaseRow> ReleasesOf(App app, IEnumerable<ResourceObject> configMaps);
 
     /// <returns>Null while the Ingress has no address.</returns>
     Uri? UrlOf(ResourceObject ingress);
@@ -25,8 +27,8 @@ public interface IAppAccess
     /// <summary>Like <c>app db backup</c>.</summary>
     Task BackUpAsync(AppKey app, string engine, CancellationToken cancellationToken);
 
-    /// <summary>Returns the app's failed deploys, newest first, given the ConfigMaps of its namespace.</summary>
-    internal IEnumerable<FailedDeployRow> FailedDeploysOf(AppKey app, IEnumerable<ResourceObject> configMaps);
+    /// <summary>Returns the app's failed deploys, newest first.</summary>
+    internal IEnumerable<FailedDeployRow> FailedDeploysOf(App? app);
 
     /// <summary>Like <c>app logs</c>. The lines are oldest first.</summary>
     /// <exception cref="Api.Errors.ApiException">403 without <see cref="AppKey.LogPermission"/>.</exception>

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Frameworks;
 using ControlPlane.Api.Kinds.Ingresses;
@@ -41,7 +42,7 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
             var items = old ?? [];
             try
             {
-                var query = new ListQuery(kind.IsNamespaced ? place : null, selector)
+                var query = new ListQuery(kind.IsNamespaced ? place : null, kind == App.Resource ? null : selector)
                 {
                     AtRevision = revision ?? sources.Revisions().Newest,
                 };
@@ -65,13 +66,14 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
             && lists.All(list => ReferenceEquals(list.Value, last.Lists.GetValueOrDefault(list.Key)));
         if (!isSame)
         {
+            var apps = lists.GetValueOrDefault(App.Resource) ?? [];
+            var shown = apps.FirstOrDefault(one => new AppKey(one.Namespace!, one.Name) == view.App);
             next = next with
             {
                 Lists = lists.ToImmutable(),
                 Apps = view.Tab != "Apps" ? []
-                    : AppRow.Among(lists[ConfigMap.Resource], lists[IngressView.Resource], user.Apps),
-                FailedDeploys = view.App is null ? []
-                    : [.. user.Apps.FailedDeploysOf(view.App, lists[ConfigMap.Resource])],
+                    : AppRow.Among(apps, lists[ConfigMap.Resource], lists[IngressView.Resource], user.Apps),
+                FailedDeploys = [.. user.Apps.FailedDeploysOf(shown?.As<App>())],
             };
         }
 
@@ -107,7 +109,7 @@ internal sealed class CatalogReader(DashboardSources sources, IDashboardUser use
             { About: { } key } when key.Namespace is not null || key.Resource == Namespace.Resource =>
                 (catalog.Listable.Where(kind => kind.IsNamespaced), key.Namespace ?? key.Name),
             { About: not null } => (catalog.Listable, null),
-            { Tab: "Apps" } => ([ConfigMap.Resource, IngressView.Resource], view.Namespace),
+            { Tab: "Apps" } => ([App.Resource, ConfigMap.Resource, IngressView.Resource], view.Namespace),
             { Tab: "Queues" } => ([Framework.Resource, Offer.Resource], null),
             { Tab: "Resources" } => (catalog.Listable, view.Namespace),
             _ => ([], null),

@@ -14,9 +14,6 @@ namespace ControlPlane.Databases.Objects;
 /// <param name="App">Its app, or the name of its DatabaseServer without the engine.</param>
 internal sealed record DatabaseObjects(string App, string Namespace, DatabaseServerSpec Spec)
 {
-    /// <summary>On the Lease <c>APP.release</c>, under which a client changes an app and its databases.</summary>
-    public const string LockLabel = "controlplane.dev/release-lock";
-
     public const string PasswordKey = "password";
 
     private const string TlsKey = "tls.pem";

@@ -54,6 +54,10 @@ internal sealed record MemberObjects(string App, string Namespace, string Claim)
 
     public string ClaimOf(string member) => member == DatabaseMembers.First ? Claim : $"{Claim}.{member}";
 
+    /// <summary>For an operation that has ended before a standby had the data.</summary>
+    public string CopyWarning => "writes wait until member b or c has copied the data; see `controlplane app status`. "
+        + $"For each whose node or disk is lost, run: {RebuildCommandOf("MEMBER --discard")}";
+
     public string RebuildCommandOf(string member) =>
         $"controlplane app db rebuild postgres {member} -a {App} -n {Namespace}";
 

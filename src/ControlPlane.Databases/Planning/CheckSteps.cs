@@ -3,10 +3,12 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -26,15 +28,14 @@ internal static class CheckSteps
     // Includes the pull of the image.
     private static readonly TimeSpan ServerTimeout = TimeSpan.FromMinutes(10);
 
-    public static DatabaseStep? Before(DatabaseWorld world, string member, JsonObject wanted)
+    public static OperationStep? Before(DatabaseWorld world, string member, JsonObject wanted)
     {
-        if (!world.IsRunByController) return null;
         var check = !world.IsUp(member) ? null
             : CheckCapacity(world, member, wanted) ?? CheckServer(world, member, wanted);
         return check ?? world.RemovePodNamed(world.Declared.CheckPodName);
     }
 
-    public static DatabaseStep? DeleteAbandoned(DatabaseWorld world)
+    public static OperationStep? DeleteAbandoned(DatabaseWorld world)
     {
         var pod = PodOf(world);
         var isOwn = pod.Annotation(CheckAnnotation)?.Split(' ')[0] == world.Operation.Id;
@@ -42,7 +43,7 @@ internal static class CheckSteps
     }
 
     // A pod that requests only the increase lets the scheduler and the quotas count the old pod's share as free.
-    private static DatabaseStep? CheckCapacity(DatabaseWorld world, string member, JsonObject wanted)
+    private static OperationStep? CheckCapacity(DatabaseWorld world, string member, JsonObject wanted)
     {
         var name = $"capacity-{member}";
         var running = world.Snapshot.Find(Pod.Resource, world.PodNameOf(member))!;
@@ -63,7 +64,7 @@ internal static class CheckSteps
             : Skip(world, name, "its pod got no node");
         return world.WaitAtMost($"capacity for pod/{world.PodNameOf(member)}", SchedulingTimeout, then);
 
-        DatabaseStep IfRejected(ApiStatus status) =>
+        OperationStep IfRejected(ApiStatus status) =>
             ExceededQuota.Parse(status) is { } quota && quota.Excess.Keys.Any(key => CheckTemplate.Grows(increase, key))
                 ? Reject(world, $"{Shortage()} does not fit: {quota.Message}") : Skip(world, name, status.Message);
 
@@ -74,7 +75,7 @@ internal static class CheckSteps
         }
     }
 
-    private static DatabaseStep? CheckServer(DatabaseWorld world, string member, JsonObject wanted)
+    private static OperationStep? CheckServer(DatabaseWorld world, string member, JsonObject wanted)
     {
         var database = world.Database;
         if (IsDone(world, ServerCheck) || !CheckTemplate.ChangesServer(world.SetOf(member)!, wanted, database.Engine))
@@ -90,7 +91,7 @@ internal static class CheckSteps
         return start ?? FollowServer(world, world.Snapshot.Find<Pod>(database.CheckPodName)!);
     }
 
-    private static DatabaseStep FollowServer(DatabaseWorld world, Pod pod)
+    private static OperationStep FollowServer(DatabaseWorld world, Pod pod)
     {
         if (!pod.IsBound)
         {
@@ -118,8 +119,8 @@ internal static class CheckSteps
     }
 
     /// <returns>Null once the pod of this check exists.</returns>
-    private static DatabaseStep? Start(
-        DatabaseWorld world, string name, JsonObject pod, Func<ApiStatus, DatabaseStep> ifRejected)
+    private static OperationStep? Start(
+        DatabaseWorld world, string name, JsonObject pod, Func<ApiStatus, OperationStep> ifRejected)
     {
         var mark = $"{world.Operation.Id} {name}";
         var stored = PodOf(world);
@@ -135,12 +136,12 @@ internal static class CheckSteps
     private static bool IsDone(DatabaseWorld world, string name) =>
         world.Operation.Checks?.Split(' ').Contains(name) == true;
 
-    private static DatabaseStep Pass(DatabaseWorld world, string name) =>
+    private static OperationStep Pass(DatabaseWorld world, string name) =>
         new Save(world.Operation with { Checks = $"{world.Operation.Checks} {name}".Trim() });
 
-    private static DatabaseStep Skip(DatabaseWorld world, string name, string cause) =>
+    private static OperationStep Skip(DatabaseWorld world, string name, string cause) =>
         Pass(world, name) with { Note = $"warning: the change is not checked before the restart: {cause}" };
 
-    private static DatabaseStep Reject(DatabaseWorld world, string cause) =>
+    private static OperationStep Reject(DatabaseWorld world, string cause) =>
         new Fail($"{world.Engine} keeps its previous settings: {cause}");
 }

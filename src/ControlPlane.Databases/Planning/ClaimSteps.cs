@@ -5,10 +5,11 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -17,7 +18,7 @@ internal static class ClaimSteps
 {
     private const string First = DatabaseMembers.First;
 
-    public static DatabaseStep? RequireData(DatabaseWorld world)
+    public static OperationStep? RequireData(DatabaseWorld world)
     {
         var hasCopies = DatabaseMembers.Added.Any(member => HasData(world.ClaimOf(member)));
         if (hasCopies && world.SetOf(First) is null && (world.Seed ?? world.SharedHistory) is null)
@@ -32,7 +33,7 @@ internal static class ClaimSteps
         return world is { Action: DatabaseAction.Restore, Operation.IsExclusive: true } ? null : Missing(world);
     }
 
-    public static DatabaseStep Missing(DatabaseWorld world)
+    public static OperationStep Missing(DatabaseWorld world)
     {
         var latest = world.Database.Engine == DatabaseEngine.Postgres ? " --time latest" : "";
         return new Fail($"claim {world.Database.Claim} is missing. To restore it, run: controlplane app db restore "
@@ -40,7 +41,7 @@ internal static class ClaimSteps
             + $"controlplane app db destroy {world.Engine} {world.Flags} --confirm {world.Declared.App}");
     }
 
-    public static DatabaseStep? RequireVersion(DatabaseWorld world)
+    public static OperationStep? RequireVersion(DatabaseWorld world)
     {
         var database = world.Database;
         if (world.ClaimOf(First).Annotation(DatabaseAnnotations.Upgrade) is { } state)
@@ -55,7 +56,7 @@ internal static class ClaimSteps
         return knowsImage && !world.AppliesSettings ? null : Mismatch(world);
     }
 
-    public static DatabaseStep Mismatch(DatabaseWorld world)
+    public static OperationStep Mismatch(DatabaseWorld world)
     {
         var declared = world.Declared;
         var isKept = world.FindClaim(declared.Claim).Annotation(DatabaseAnnotations.Upgrade) == VersionSteps.Replaced;
@@ -63,7 +64,7 @@ internal static class ClaimSteps
         return new Fail(declared.MismatchWith(world.Database.Version, image, isKept));
     }
 
-    public static DatabaseStep? CreateFirst(DatabaseWorld world)
+    public static OperationStep? CreateFirst(DatabaseWorld world)
     {
         if (world.SharedHistory is not null) return CreateFor(world, First);
         if (world.ClaimOf(First) is not { } claim)
@@ -76,7 +77,7 @@ internal static class ClaimSteps
     }
 
     /// <summary>Gives a member an empty claim, to which it copies the primary's data.</summary>
-    public static DatabaseStep? CreateFor(DatabaseWorld world, string member)
+    public static OperationStep? CreateFor(DatabaseWorld world, string member)
     {
         if (world.ClaimOf(member) is { } stored)
         {
@@ -95,7 +96,7 @@ internal static class ClaimSteps
         return Create(PersistentVolumeClaim.Resource, claim);
     }
 
-    public static DatabaseStep? Grow(DatabaseWorld world)
+    public static OperationStep? Grow(DatabaseWorld world)
     {
         if (!world.AppliesSettings || world.Database.Spec.Size is not { } wanted) return null;
         foreach (var member in DatabaseMembers.All)
@@ -115,21 +116,18 @@ internal static class ClaimSteps
         return null;
     }
 
-    public static DatabaseStep? Label(DatabaseWorld world) => world.DataVersion is not { } version ? null
+    public static OperationStep? Label(DatabaseWorld world) => world.DataVersion is not { } version ? null
         : Edit(PersistentVolumeClaim.Resource, world.ClaimOf(First), claim => SetVersion(claim, version));
 
-    /// <summary>A deploy sets the schedule itself, after it has seen the result of the first backup.</summary>
-    public static DatabaseStep? ScheduleBackups(DatabaseWorld world)
+    public static OperationStep? ScheduleBackups(DatabaseWorld world)
     {
-        var isDeploy = world.IsOfApp && world.Request is { Action: DatabaseAction.Apply, Token: not null };
-
         // An upgrade can fail after it has made another claim current.
         var swapsClaims = world.Request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade;
 
         // A claim that a restore has created has no schedule, and without one its WAL is not archived either.
-        var lacksSchedule = world is { Request.Action: DatabaseAction.Restore, Server: not null }
+        var lacksSchedule = world.Request.Action == DatabaseAction.Restore
             && world.ClaimOf(First).Annotation(LocalVolumeAnnotations.BackupSchedule) is null;
-        if (isDeploy || !(world.AppliesSettings || swapsClaims || lacksSchedule)) return null;
+        if (!(world.AppliesSettings || swapsClaims || lacksSchedule)) return null;
         return Edit(PersistentVolumeClaim.Resource, world.ClaimOf(First),
             claim => claim.Annotate(LocalVolumeAnnotations.BackupSchedule, world.Database.BackupSchedule));
     }

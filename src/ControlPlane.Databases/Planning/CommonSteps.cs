@@ -3,12 +3,14 @@ using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Views;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
-/// <summary>The building blocks of the planner. A method returns null if there is nothing left to do.</summary>
+/// <summary>The building blocks of the planner of databases. Null means that nothing is left to do.</summary>
 internal static class CommonSteps
 {
     // A pod that takes longer is on a node that does not respond.
@@ -18,84 +20,35 @@ internal static class CommonSteps
     private static readonly TimeSpan SchedulingTimeout = TimeSpan.FromSeconds(90);
     private static readonly TimeSpan MemberTimeout = TimeSpan.FromMinutes(2);
 
-    public static JsonObject Copy(this JsonObject document) => document.DeepClone().AsObject();
-
-    public static string? Annotation(this JsonObject? document, string name) =>
-        document.TextOrNull("metadata", "annotations", name);
-
-    /// <param name="value">Null removes it.</param>
-    public static void Annotate(this JsonObject document, string name, string? value)
-    {
-        if (value is null) document.Object("metadata", "annotations")?.Remove(name);
-        else document.Metadata().ObjectOrNew("annotations")[name] = value;
-    }
-
-    public static bool IsTerminating(this JsonObject? item) => item.At("metadata", "deletionTimestamp") is not null;
-
-    public static DatabaseStep? FirstStep<T>(this IEnumerable<T> items, Func<T, DatabaseStep?> plan) =>
-        items.Select(plan).FirstOrDefault(step => step is not null);
-
-    public static DatabaseStep All(params IEnumerable<DatabaseStep?> steps) =>
-        new Batch([.. steps.OfType<DatabaseStep>()]);
-
-    public static DatabaseStep Create(ResourceDescriptor resource, JsonObject document) =>
-        new Write(Verb.Create, resource, document);
-
-    /// <param name="stored">May be null.</param>
-    public static DatabaseStep? Edit(ResourceDescriptor resource, JsonObject? stored, Action<JsonObject> change)
-    {
-        if (stored?.Copy() is not { } wanted) return null;
-        change(wanted);
-        return JsonNode.DeepEquals(stored, wanted) ? null : new Write(Verb.Update, resource, wanted);
-    }
-
-    public static DatabaseStep? Delete(ResourceDescriptor resource, JsonObject? stored) =>
-        stored is null || stored.IsTerminating() ? null : new Write(Verb.Delete, resource, stored);
-
     /// <summary>Has the garbage collector delete an object with the DatabaseServer, if there is one.</summary>
     /// <param name="document">Modified and returned.</param>
-    public static JsonObject Own(this DatabaseWorld world, JsonObject document)
-    {
-        if (world.Server?.Metadata is not { } owner) return document;
-        var owners = (document.Metadata()["ownerReferences"] ??= new JsonArray()).AsArray();
-        if (owners.Any(one => one.Text("uid") == owner.Uid)) return document;
-        var kind = DatabaseServer.Resource.Kind;
-        owners.RemoveAll(one => one.Text("kind") == kind.Kind);
-        owners.Add((JsonNode)new JsonObject
-        {
-            ["apiVersion"] = kind.ApiVersion,
-            ["kind"] = kind.Kind,
-            ["name"] = owner.Name,
-            ["uid"] = owner.Uid,
-            ["blockOwnerDeletion"] = true,
-        });
-        return document;
-    }
+    public static JsonObject Own(this DatabaseWorld world, JsonObject document) =>
+        world.Server is { } server ? WithOwner(document, DatabaseServer.Resource, server.Metadata) : document;
 
-    public static DatabaseStep Enter(this DatabaseWorld world, string stage, string? subject = null) =>
+    public static OperationStep Enter(this DatabaseWorld world, string stage, string? subject = null) =>
         new Save(world.Operation with { Stage = stage, Subject = subject ?? world.Operation.Subject });
 
     /// <param name="reason">Must stay the same while the wait lasts.</param>
-    public static DatabaseStep WaitAtMost(
-        this DatabaseWorld world, string reason, TimeSpan timeout, DatabaseStep then) =>
+    public static OperationStep WaitAtMost(
+        this DatabaseWorld world, string reason, TimeSpan timeout, OperationStep then) =>
         world.Operation.WaitingFor == reason && world.Now - world.Operation.WaitingSince > timeout
             ? then : new Wait(reason);
 
-    public static DatabaseStep? DeletePod(this DatabaseWorld world, string member) =>
+    public static OperationStep? DeletePod(this DatabaseWorld world, string member) =>
         Delete(Pod.Resource, world.Snapshot.Find(Pod.Resource, world.PodNameOf(member)));
 
     /// <summary>Also on a lost node: the pod's token ends with it, so its Patroni can no longer take part.</summary>
-    public static DatabaseStep? RemovePod(this DatabaseWorld world, string member) =>
+    public static OperationStep? RemovePod(this DatabaseWorld world, string member) =>
         world.RemovePodNamed(world.PodNameOf(member));
 
-    public static DatabaseStep? RemovePodNamed(this DatabaseWorld world, string name)
+    public static OperationStep? RemovePodNamed(this DatabaseWorld world, string name)
     {
         if (world.Snapshot.Find(Pod.Resource, name) is not { } pod) return null;
         return Delete(Pod.Resource, pod)
             ?? world.WaitAtMost($"pod/{name} to stop", StopTimeout, new Write(Verb.ForceDelete, Pod.Resource, pod));
     }
 
-    public static DatabaseStep? Stop(this DatabaseWorld world, string member)
+    public static OperationStep? Stop(this DatabaseWorld world, string member)
     {
         var scale = Edit(StatefulSet.Resource, world.SetOf(member), set =>
         {
@@ -105,11 +58,11 @@ internal static class CommonSteps
         return scale ?? world.AwaitObserved(member) ?? world.RemovePod(member);
     }
 
-    public static DatabaseStep? AwaitObserved(this DatabaseWorld world, string member) =>
+    public static OperationStep? AwaitObserved(this DatabaseWorld world, string member) =>
         world.SetOf(member) is null || world.IsObserved(member) ? null : new Wait("the controller of StatefulSets");
 
     /// <summary>A pod that runs has no timeout, because it may be replaying WAL or rebuilding indexes.</summary>
-    public static DatabaseStep? AwaitStart(this DatabaseWorld world, string member)
+    public static OperationStep? AwaitStart(this DatabaseWorld world, string member)
     {
         if (world.IsReady(member)) return null;
         var name = world.PodNameOf(member);
@@ -118,7 +71,7 @@ internal static class CommonSteps
     }
 
     /// <summary>Fails if the pod crashes, or gets no node.</summary>
-    public static DatabaseStep AwaitPod(this DatabaseWorld world, string name)
+    public static OperationStep AwaitPod(this DatabaseWorld world, string name)
     {
         if (world.Snapshot.Find<Pod>(name) is not { } pod)
         {
@@ -145,7 +98,7 @@ internal static class CommonSteps
     public static string PatroniAdvice(this DatabaseWorld world) =>
         $"replicas need an image with Patroni 4; to build one, run: controlplane app db image postgres {world.Flags}";
 
-    public static DatabaseStep? RequireReady(this DatabaseWorld world, string member)
+    public static OperationStep? RequireReady(this DatabaseWorld world, string member)
     {
         if (world.IsReady(member)) return null;
         var failure = new Fail($"this needs member {member} of postgres, which is not ready. Bring its node back, "
@@ -155,12 +108,12 @@ internal static class CommonSteps
             : world.WaitAtMost($"a node for member {member}", StopTimeout, failure);
     }
 
-    public static DatabaseStep? AwaitPrimary(this DatabaseWorld world) =>
+    public static OperationStep? AwaitPrimary(this DatabaseWorld world) =>
         world.Primary is null ? new Wait("a primary") : null;
 
     /// <summary>Asks the member itself and the lock, since a label can be out of date.</summary>
-    public static DatabaseStep IfHasAllRows(
-        this DatabaseWorld world, string member, DatabaseStep then, string otherwise)
+    public static OperationStep IfHasAllRows(
+        this DatabaseWorld world, string member, OperationStep then, string otherwise)
     {
         var retry = world.WaitAtMost(ConfirmationBy(member), StopTimeout / 2, new Fail(otherwise));
         if (!world.IsUp(member) || world.Leader != world.PodNameOf(member)) return retry;
@@ -171,10 +124,10 @@ internal static class CommonSteps
     public static string ConfirmationBy(string member) => $"member {member} to confirm its role";
 
     // The StatefulSet has the rejection only in an event, so this asks for it again.
-    private static DatabaseStep Explain(this DatabaseWorld world, string name, Fail otherwise)
+    private static OperationStep Explain(this DatabaseWorld world, string name, Fail otherwise)
     {
         var member = DatabaseMembers.All.FirstOrDefault(one => world.PodNameOf(one) == name);
-        if (world.Server is null || member is null) return otherwise;
+        if (member is null) return otherwise;
         if (world.SetOf(member).Object("spec", "template")?.Copy() is not { } pod) return otherwise;
         pod.Metadata()["name"] = name;
         return new Attempt(All(new Write(Verb.DryRun, Pod.Resource, pod), otherwise),

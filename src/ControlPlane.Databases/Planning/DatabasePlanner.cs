@@ -4,10 +4,11 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -26,7 +27,7 @@ internal static class DatabasePlanner
         return new() { Id = id, Request = request, Stage = stage };
     }
 
-    public static DatabaseStep Next(DatabaseWorld world)
+    public static OperationStep Next(DatabaseWorld world)
     {
         if (ClaimSteps.RequireData(world) is { } missing) return missing;
         if (ReloadSteps.Finish(world) is { } reload) return reload;
@@ -45,7 +46,7 @@ internal static class DatabasePlanner
     }
 
     // The size precedes any wait, because a full database cannot start. The policy exists before the pod does.
-    private static DatabaseStep Converge(DatabaseWorld world) =>
+    private static OperationStep Converge(DatabaseWorld world) =>
         CheckSteps.DeleteAbandoned(world)
         ?? ClaimSteps.RequireVersion(world)
         ?? CreateSecret(world)
@@ -67,7 +68,7 @@ internal static class DatabasePlanner
         ?? RecoverySteps.Verify(world, Configure(world));
 
     // Converging creates another, and restarts the pods with it.
-    private static DatabaseStep Rotate(DatabaseWorld world)
+    private static OperationStep Rotate(DatabaseWorld world)
     {
         var uid = world.Credentials.TextOrNull("metadata", "uid");
         if (uid is null) return world.Enter(DatabaseStage.Converging);
@@ -84,7 +85,7 @@ internal static class DatabasePlanner
     }
 
     // The Secret is immutable, so it is deleted first, which frees one unit of a quota.
-    private static Attempt IfSecretFits(DatabaseWorld world, DatabaseStep then)
+    private static Attempt IfSecretFits(DatabaseWorld world, OperationStep then)
     {
         var another = world.Declared.NewObject(Secret.Resource, $"{world.Declared.Name}.{world.Operation.Id}");
         return new Attempt(All(new Write(Verb.DryRun, Secret.Resource, another), then), status =>
@@ -92,7 +93,7 @@ internal static class DatabasePlanner
                 ? new Fail($"nothing was changed; first make room for a Secret: {quota.Message}") : then);
     }
 
-    private static DatabaseStep? CreateSecret(DatabaseWorld world)
+    private static OperationStep? CreateSecret(DatabaseWorld world)
     {
         if (world.Credentials is not null) return null;
         var database = world.Database;
@@ -104,7 +105,7 @@ internal static class DatabasePlanner
         return Create(Secret.Resource, secret) with { Note = "replacing its passwords" };
     }
 
-    private static DatabaseStep? CreateNetwork(DatabaseWorld world)
+    private static OperationStep? CreateNetwork(DatabaseWorld world)
     {
         var database = world.Database;
         if (world.Snapshot.Find(NetworkPolicyView.Resource, database.Name) is null)
@@ -119,7 +120,7 @@ internal static class DatabasePlanner
     }
 
     // A single instance sets its passwords when it starts. A member that restarts needs them on the primary.
-    private static DatabaseStep? WithPasswords(DatabaseWorld world, DatabaseStep? step)
+    private static OperationStep? WithPasswords(DatabaseWorld world, OperationStep? step)
     {
         if (step is null || !world.IsFirstAMember || !DatabaseCredentials.IsRotated(world.Credentials)) return step;
         if (world.Primary is not { } primary) return step;
@@ -130,10 +131,10 @@ internal static class DatabasePlanner
     }
 
     // The primary has the new password long before all members have restarted.
-    private static DatabaseStep? RestartReadersEarly(DatabaseWorld world) =>
+    private static OperationStep? RestartReadersEarly(DatabaseWorld world) =>
         world is { IsFirstAMember: true, Primary: not null } ? ReaderSteps.Restart(world) : null;
 
-    private static DatabaseStep? AwaitService(DatabaseWorld world)
+    private static OperationStep? AwaitService(DatabaseWorld world)
     {
         if (world.IsRepair) return null;
         if (!world.IsFirstAMember) return RolloutSteps.RequireOneReplica(world, First) ?? world.AwaitStart(First);
@@ -142,10 +143,10 @@ internal static class DatabasePlanner
     }
 
     // What a single instance does when it starts.
-    private static DatabaseStep Configure(DatabaseWorld world)
+    private static OperationStep Configure(DatabaseWorld world)
     {
-        DatabaseStep step = new Done();
-        if (!world.AppliesSettings || !world.IsFirstAMember || !world.CanExec) return step;
+        OperationStep step = new Done();
+        if (!world.AppliesSettings || !world.IsFirstAMember) return step;
         var primary = world.Primary!;
 
         // Patroni reports a pending restart only after a moment.

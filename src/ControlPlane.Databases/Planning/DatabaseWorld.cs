@@ -7,13 +7,14 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Objects;
 
 namespace ControlPlane.Databases.Planning;
 
 /// <summary>The planner's input, and the facts that follow from it. A single instance counts as member a.</summary>
 internal sealed record DatabaseWorld(
-    DatabaseObjects Declared, DatabaseSnapshot Snapshot, DatabaseOperation Operation, DateTimeOffset Now)
+    DatabaseObjects Declared, ObjectSnapshot Snapshot, DatabaseOperation Operation, DateTimeOffset Now)
 {
     public const string HistoryKey = "history-id", VersionKey = "version";
 
@@ -25,20 +26,14 @@ internal sealed record DatabaseWorld(
     /// <summary>Returns a certificate for a host, with its key.</summary>
     public required Func<string, string> NewCertificate { get; init; }
 
-    /// <summary>Null if a client runs the planner.</summary>
+    /// <summary>Null if the object is deleted, and only its claims are left to sweep.</summary>
     public DatabaseServer? Server { get; init; }
 
-    /// <summary>False for the dashboard, whose releases change no setting.</summary>
-    public bool CanExec { get; init; } = true;
-
-    /// <summary>False if a client runs the planner, which has no status to store its progress in.</summary>
-    public bool IsRunByController { get; init; }
-
     /// <summary>After a rotation: the pods and workloads that may name its Secrets, and its apps' configs.</summary>
-    public DatabaseSnapshot Readers { get; init; } = new([]);
+    public ObjectSnapshot Readers { get; init; } = new([]);
 
     /// <summary>Whether a deploy writes the settings.</summary>
-    public bool IsOfApp => Server is null || Server.Metadata.Labels?.ContainsKey(AppLabels.App) == true;
+    public bool IsOfApp => Server?.Metadata.Labels?.ContainsKey(AppLabels.App) == true;
 
     public DatabaseRequest Request => Operation.Request;
 
@@ -161,7 +156,7 @@ internal sealed record DatabaseWorld(
         claim.At("metadata", "labels", AppLabels.DatabaseVersion) is not null;
 
     private static bool IsOwnedBy(JsonObject item, JsonObject? owner) =>
-        item.Items("metadata", "ownerReferences").Any(one => one.Text("uid") == owner.TextOrNull("metadata", "uid"));
+        item.IsOwnedBy(owner.TextOrNull("metadata", "uid"));
 
     private string SetNameOf(string member) => member == First ? Declared.Name : $"{Declared.Name}-{member}";
 

@@ -4,10 +4,11 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -20,7 +21,7 @@ internal static class MemberSteps
 
     private static readonly TimeSpan SwitchoverTimeout = TimeSpan.FromMinutes(2);
 
-    public static DatabaseStep? Arrange(DatabaseWorld world)
+    public static OperationStep? Arrange(DatabaseWorld world)
     {
         var wantsThree = WantsThree(world);
         var writesRole = world.AppliesSettings || world.SetOf(First) is null;
@@ -30,7 +31,7 @@ internal static class MemberSteps
     }
 
     /// <summary>Once the standbys have stopped, no write is acknowledged, and the primary cannot change.</summary>
-    public static DatabaseStep Shrink(DatabaseWorld world)
+    public static OperationStep Shrink(DatabaseWorld world)
     {
         if (world.SharedHistory is not { } history || PatroniSteps.SetHistory(world, history, true) is not { } seed)
         {
@@ -41,13 +42,13 @@ internal static class MemberSteps
     }
 
     /// <summary>Keeps their claims.</summary>
-    public static DatabaseStep? StopStandbys(DatabaseWorld world) =>
+    public static OperationStep? StopStandbys(DatabaseWorld world) =>
         DatabaseMembers.Added.FirstStep(member => Delete(StatefulSet.Resource, world.SetOf(member)))
         ?? DatabaseMembers.Added.FirstStep(world.RemovePod)
         ?? (world.HasStandbySets ? new Wait("the deletion of the standbys") : null);
 
     /// <summary>Makes the first member the primary, because a single instance and a restore use its claim.</summary>
-    public static DatabaseStep? SwitchToFirst(DatabaseWorld world)
+    public static OperationStep? SwitchToFirst(DatabaseWorld world)
     {
         const string Reason = "member a to become the primary";
         var failure = new Fail("member a has not become the primary; see `controlplane app logs postgres`");
@@ -61,7 +62,7 @@ internal static class MemberSteps
         };
     }
 
-    public static DatabaseStep? AwaitCopies(DatabaseWorld world)
+    public static OperationStep? AwaitCopies(DatabaseWorld world)
     {
         if (world.IsRepair || !world.HasStandbySets) return null;
         if (world.Request.Member is { } rebuilt) return world.AwaitStart(rebuilt);
@@ -71,7 +72,7 @@ internal static class MemberSteps
     }
 
     /// <summary>The seed proves that the first member has all rows, so its Secret is deleted last.</summary>
-    public static DatabaseStep? DeleteLeftovers(DatabaseWorld world)
+    public static OperationStep? DeleteLeftovers(DatabaseWorld world)
     {
         if (world.IsFirstAMember || world.SharedHistory is not null || !world.IsReady(First)) return null;
         if (DatabaseMembers.Added.Any(world.KeepsReplacedData)) return null;
@@ -89,7 +90,7 @@ internal static class MemberSteps
     }
 
     /// <param name="remedy">How to delete the data on purpose.</param>
-    public static DatabaseStep KeepReplacedData(string holder, string remedy) =>
+    public static OperationStep KeepReplacedData(string holder, string remedy) =>
         new Fail($"nothing was deleted: {holder} keeps data from before a restore, which may have the only copy of "
             + $"some rows. If that is lost or no longer needed, {remedy}");
 
@@ -104,7 +105,7 @@ internal static class MemberSteps
         return world.SetOf(First) is null ? world.Database.IsReplicated : world.IsFirstAMember;
     }
 
-    private static DatabaseStep? RunAlone(DatabaseWorld world)
+    private static OperationStep? RunAlone(DatabaseWorld world)
     {
         if (world.SetOf(First) is not { } set) return RolloutSteps.CreateSet(world, world.Database.StatefulSetOf(null));
         if (!world.IsFirstAMember) return Select(world, hasStandbys: false) ?? Resume(world, First);
@@ -115,7 +116,7 @@ internal static class MemberSteps
             ?? single with { Note = "restarting as a single instance" };
     }
 
-    private static DatabaseStep? StartHistory(DatabaseWorld world)
+    private static OperationStep? StartHistory(DatabaseWorld world)
     {
         if ((PatroniSteps.CreateMissing(world) ?? PatroniSteps.SetParameters(world)) is { } setUp) return setUp;
         if (!world.IsFirstAMember) return ConvertFirst(world);
@@ -136,7 +137,7 @@ internal static class MemberSteps
     }
 
     // The claims precede the restart, so that a quota rejects the conversion while nothing has changed.
-    private static DatabaseStep ConvertFirst(DatabaseWorld world)
+    private static OperationStep ConvertFirst(DatabaseWorld world)
     {
         var stored = world.SetOf(First);
         if (stored is not null && world.Operation.Converts is null)
@@ -146,9 +147,7 @@ internal static class MemberSteps
 
         var hasPatroni = world.PodOf(First) is { } pod && DatabaseMembers.MemberOf(pod.Metadata) is not null;
         var history = world.Operation.Id;
-
-        // The controller of an earlier release would never make commits wait for a standby.
-        var commitsAlone = stored is not null && world.IsRunByController;
+        var commitsAlone = stored is not null;
         var preparation = (hasPatroni ? world.RemovePod(First) : null)
             ?? PatroniSteps.Reset(world, history, commitsAlone)
             ?? DatabaseMembers.Added.FirstStep(member => ClaimSteps.CreateFor(world, member));
@@ -158,7 +157,7 @@ internal static class MemberSteps
     }
 
     // The data of a member that returns may be behind, so it joins the history, and Patroni elects the primary.
-    private static DatabaseStep? CompleteGroup(DatabaseWorld world, string history) =>
+    private static OperationStep? CompleteGroup(DatabaseWorld world, string history) =>
         PatroniSteps.CreateMissing(world)
         ?? PatroniSteps.SetHistory(world, history, isSeed: false)
         ?? PatroniSteps.SetParameters(world)
@@ -169,7 +168,7 @@ internal static class MemberSteps
         ?? DatabaseMembers.All.FirstStep(member => Resume(world, member))
         ?? DatabaseMembers.Added.FirstStep(member => AddStandby(world, member));
 
-    private static DatabaseStep? RejoinFirst(DatabaseWorld world, string history)
+    private static OperationStep? RejoinFirst(DatabaseWorld world, string history)
     {
         if (world.IsFirstAMember) return null;
         if (world.SetOf(First) is not null) return RolloutSteps.Replace(world, FirstMemberOf(world, history));
@@ -178,7 +177,7 @@ internal static class MemberSteps
             sibling is null ? FirstMemberOf(world, history) : MemberTemplate.CopyFor(First, sibling, world.Members));
     }
 
-    private static DatabaseStep? AddStandby(DatabaseWorld world, string member)
+    private static OperationStep? AddStandby(DatabaseWorld world, string member)
     {
         if (world.SetOf(member) is not null) return null;
 
@@ -196,22 +195,22 @@ internal static class MemberSteps
         return MemberTemplate.ToFirst(set, world.Members, history);
     }
 
-    private static DatabaseStep BeginShrink(DatabaseWorld world) =>
+    private static OperationStep BeginShrink(DatabaseWorld world) =>
         RequireNoReplacedData(world)
         ?? SwitchToFirst(world)
         ?? world.AwaitPrimary()
         ?? world.IfHasAllRows(First, world.Enter(DatabaseStage.Shrinking), NotPrimary);
 
-    private static DatabaseStep? RequireNoReplacedData(DatabaseWorld world) =>
+    private static OperationStep? RequireNoReplacedData(DatabaseWorld world) =>
         !DatabaseMembers.Added.Any(world.KeepsReplacedData) ? null : KeepReplacedData("a standby",
             "delete all that the restore has replaced: "
             + $"controlplane app db undo postgres restore --discard {world.Flags}");
 
-    private static DatabaseStep? Select(DatabaseWorld world, bool hasStandbys) => Edit(Service.Resource,
+    private static OperationStep? Select(DatabaseWorld world, bool hasStandbys) => Edit(Service.Resource,
         world.Snapshot.Find(Service.Resource, world.Database.Name), service => SetSelector(service, hasStandbys));
 
     // A member that a user has scaled down stays so until the next operation.
-    private static DatabaseStep? Resume(DatabaseWorld world, string member)
+    private static OperationStep? Resume(DatabaseWorld world, string member)
     {
         var stored = world.SetOf(member);
         var isStoppedByUser = stored.Annotation(DatabaseMembers.StoppedAnnotation) is null;

@@ -2,9 +2,10 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -19,7 +20,7 @@ internal static class PatroniSteps
     private const string FirstCopyKey = "controlplane_first_copy";
 
     /// <summary>The ConfigMaps come last, so that they show that the rest exists.</summary>
-    public static DatabaseStep? CreateMissing(DatabaseWorld world)
+    public static OperationStep? CreateMissing(DatabaseWorld world)
     {
         var members = world.Members;
         var isRunning = world.IsFirstAMember || world.HasStandbySets;
@@ -36,7 +37,7 @@ internal static class PatroniSteps
         return All(steps.Concat(missing.Select(name => Replace(ConfigMap.Resource, members.NewConfigMap(name)))));
 
         // The garbage collector deletes what the Secret owns, which the role edit could not.
-        DatabaseStep Replace(ResourceDescriptor resource, JsonObject document)
+        OperationStep Replace(ResourceDescriptor resource, JsonObject document)
         {
             document.Metadata()["ownerReferences"] = new JsonArray(new JsonObject
             {
@@ -51,7 +52,7 @@ internal static class PatroniSteps
 
     /// <summary>Forgets the leader and the standbys, and lets a history start. No Patroni may be running.</summary>
     /// <param name="commitsAlone">Whether writes go on until a standby has copied the data.</param>
-    public static DatabaseStep? Reset(DatabaseWorld world, string history, bool commitsAlone = false) =>
+    public static OperationStep? Reset(DatabaseWorld world, string history, bool commitsAlone = false) =>
         world.Members.ConfigMapNames.FirstStep(name => Edit(ConfigMap.Resource, world.MapOf(name), map =>
         {
             var keys = (map.Object("metadata", "annotations") ?? []).Select(pair => pair.Key).ToList();
@@ -67,7 +68,7 @@ internal static class PatroniSteps
         world.IsFirstAMember && SettingsOf(world).Has(FirstCopyKey);
 
     /// <summary>Makes every commit wait for a standby, once there is a synchronous one.</summary>
-    public static DatabaseStep? EndFirstCopy(DatabaseWorld world)
+    public static OperationStep? EndFirstCopy(DatabaseWorld world)
     {
         var standbys = world.MapOf(world.Members.SyncName).Annotation("sync_standby");
         if (!IsInFirstCopy(world) || string.IsNullOrEmpty(standbys)) return null;
@@ -76,7 +77,7 @@ internal static class PatroniSteps
     }
 
     /// <param name="isSeed">Whether only the first member may run.</param>
-    public static DatabaseStep? SetHistory(DatabaseWorld world, string history, bool isSeed) =>
+    public static OperationStep? SetHistory(DatabaseWorld world, string history, bool isSeed) =>
         Edit(ConfigMap.Resource, world.PatroniConfig, map =>
         {
             var data = map.ObjectOrNew("data");
@@ -86,7 +87,7 @@ internal static class PatroniSteps
         });
 
     /// <summary>Records a restore and suspends failovers, or with null, ends both.</summary>
-    public static DatabaseStep? SetRestore(DatabaseWorld world, string? volume) =>
+    public static OperationStep? SetRestore(DatabaseWorld world, string? volume) =>
         Edit(ConfigMap.Resource, world.PatroniConfig, map =>
         {
             ChangeSettings(map, settings => settings["pause"] = volume is not null);
@@ -95,7 +96,7 @@ internal static class PatroniSteps
         });
 
     /// <summary>Follows the templates, so that a reverted one takes its parameters back.</summary>
-    public static DatabaseStep? SetParameters(DatabaseWorld world)
+    public static OperationStep? SetParameters(DatabaseWorld world)
     {
         var declared = world.AppliesSettings ? PostgresParameters.Declared(world.Database.Spec) : null;
         if (declared is null && world.Operation.Failure is null) return null;

@@ -5,9 +5,10 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.CommonSteps;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -18,9 +19,9 @@ internal static class ReaderSteps
     public static IReadOnlyList<ResourceDescriptor> Workloads { get; } =
         [Deployment.Resource, StatefulSet.Resource, DaemonSet.Resource];
 
-    public static DatabaseStep? Restart(DatabaseWorld world)
+    public static OperationStep? Restart(DatabaseWorld world)
     {
-        if (!world.IsRunByController || world.Request.Action != DatabaseAction.Rotate) return null;
+        if (world.Request.Action != DatabaseAction.Rotate) return null;
         var grant = world.Server!.Metadata.Annotations?.GetValueOrDefault(DatabaseAnnotations.MayRestart)?.Split(' ');
         if (grant is null || grant[0] != world.Request.Token || !HasPublishedNewPassword(world)) return null;
         return Workloads.Where(resource => grant.Contains(resource.Plural)).FirstStep(
@@ -71,7 +72,7 @@ internal static class ReaderSteps
             == DatabaseCredentials.PasswordOf(world.Credentials!);
     }
 
-    private static DatabaseStep? Restart(DatabaseWorld world, ResourceDescriptor resource, JsonObject stored)
+    private static OperationStep? Restart(DatabaseWorld world, ResourceDescriptor resource, JsonObject stored)
     {
         var pod = stored.Object("spec", "template", "spec");
         var secrets = SecretsInVariables(pod).Concat(SecretsInVolumes(pod));

@@ -1,18 +1,19 @@
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.StatefulSets;
-using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using ControlPlane.Controllers.Runtime.Operations;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
 /// <summary>Deletes a member's claim. Converging then gives it an empty one, on any free node.</summary>
 internal static class RebuildSteps
 {
-    public static DatabaseStep UnfinishedRestore { get; } = new Fail("nothing was deleted: postgres has an unfinished "
+    public static OperationStep UnfinishedRestore { get; } = new Fail("nothing was deleted: postgres has an unfinished "
         + "restore; wait for it, or run `controlplane app db restart postgres`");
 
-    public static DatabaseStep Rebuild(DatabaseWorld world)
+    public static OperationStep Rebuild(DatabaseWorld world)
     {
         var member = world.Request.Member!;
         var claim = world.ClaimOf(member);
@@ -43,7 +44,7 @@ internal static class RebuildSteps
         return world.Stop(member) ?? (deletion is null ? copy : IfOtherHasAllRows(world, member, deletion));
     }
 
-    private static DatabaseStep IfOtherHasAllRows(DatabaseWorld world, string member, DatabaseStep then)
+    private static OperationStep IfOtherHasAllRows(DatabaseWorld world, string member, OperationStep then)
     {
         if (world.Primary == member)
         {

@@ -5,10 +5,12 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -28,7 +30,7 @@ internal static class RecoverySteps
     // Covers a failover between the restore and its check.
     private static readonly TimeSpan VerifyTimeout = TimeSpan.FromSeconds(15);
 
-    public static DatabaseStep Restore(DatabaseWorld world) => world.Operation.Stage switch
+    public static OperationStep Restore(DatabaseWorld world) => world.Operation.Stage switch
     {
         DatabaseStage.Starting => FindObstacle(world) ?? Start(world),
         DatabaseStage.Preparing => Request(world),
@@ -36,7 +38,7 @@ internal static class RecoverySteps
     };
 
     /// <summary>Gives a database that has never had data that of its source. It never lets one start empty.</summary>
-    public static DatabaseStep? Fill(DatabaseWorld world)
+    public static OperationStep? Fill(DatabaseWorld world)
     {
         var database = world.Database;
         if (database.Spec.Source is not { } source || world.DataVersion is not null) return null;
@@ -63,7 +65,7 @@ internal static class RecoverySteps
 
     /// <summary>Has the primary archive its newest commits, and continues also if it cannot.</summary>
     /// <param name="then">Gets the note.</param>
-    public static DatabaseStep Flush(DatabaseWorld world, DatabaseStep then)
+    public static OperationStep Flush(DatabaseWorld world, OperationStep then)
     {
         if (world.Database.Engine != DatabaseEngine.Postgres || world.Database.BackupSchedule is null) return then;
         const string Warning = "warning: the archive may lack the newest commits";
@@ -74,7 +76,7 @@ internal static class RecoverySteps
     }
 
     /// <summary>Ends a restore, and a repair that follows a failure, only once the database <c>app</c> opens.</summary>
-    public static DatabaseStep Verify(DatabaseWorld world, DatabaseStep then)
+    public static OperationStep Verify(DatabaseWorld world, OperationStep then)
     {
         var isRestore = world.Action == DatabaseAction.Restore;
         var isInDoubt = world is { Request.Action: DatabaseAction.Repair, Server.Status.RepairTime: not null };
@@ -96,7 +98,7 @@ internal static class RecoverySteps
     }
 
     /// <summary>Resumes failovers if a restore has failed, and ends the former history if it has succeeded.</summary>
-    public static DatabaseStep? Settle(DatabaseWorld world)
+    public static OperationStep? Settle(DatabaseWorld world)
     {
         if (world.VolumeBeforeRestore is not { } before) return null;
         var running = world.Snapshot.All(VolumeRestore.Resource).FirstOrDefault(one =>
@@ -113,10 +115,10 @@ internal static class RecoverySteps
     }
 
     /// <summary>A member that is down frees the space only when the data expires.</summary>
-    public static DatabaseStep Discard(DatabaseWorld world)
+    public static OperationStep Discard(DatabaseWorld world)
     {
         if (world.VolumeBeforeRestore is not null) return RebuildSteps.UnfinishedRestore;
-        List<DatabaseStep?> steps = [.. world.ReplacedData.Select(one => Delete(PersistentVolumeClaim.Resource, one))];
+        List<OperationStep?> steps = [.. world.ReplacedData.Select(one => Delete(PersistentVolumeClaim.Resource, one))];
         foreach (var member in DatabaseMembers.Added)
         {
             // A member whose volume is full runs, but is not ready.
@@ -158,7 +160,7 @@ internal static class RecoverySteps
         return world.SetOf(First) is null ? new Fail($"{world.Engine} has no StatefulSet yet; try again") : null;
     }
 
-    private static DatabaseStep Start(DatabaseWorld world)
+    private static OperationStep Start(DatabaseWorld world)
     {
         // Before a switchover, whose timeline has no base backup yet. The subject records that this is done.
         var isOwn = (world.Request.BackupNamespace ?? world.Declared.Namespace) == world.Declared.Namespace;
@@ -174,14 +176,14 @@ internal static class RecoverySteps
     }
 
     // A primary that is lost while it is asked gets a successor, whose election the restore must not suspend.
-    private static DatabaseStep UnlessFailingOver(DatabaseWorld world, DatabaseStep then)
+    private static OperationStep UnlessFailingOver(DatabaseWorld world, OperationStep then)
     {
         var hadNoPrimary = world.Primary is null && world.Operation.WaitingFor != ConfirmationBy(First);
         return hadNoPrimary ? then : world.IfHasAllRows(First, then, NotPrimary);
     }
 
     // Without failovers, the volume that a restore keeps has every row up to the primary's stop.
-    private static DatabaseStep Request(DatabaseWorld world)
+    private static OperationStep Request(DatabaseWorld world)
     {
         var operation = world.Operation;
         if (CopyOf(world) is not null || VolumeOf(world) != operation.Subject)
@@ -227,7 +229,7 @@ internal static class RecoverySteps
         return restore;
     }
 
-    private static DatabaseStep Follow(DatabaseWorld world)
+    private static OperationStep Follow(DatabaseWorld world)
     {
         if (CopyOf(world) is not { } restore) return new Fail($"volumerestore/{NameOf(world)} was deleted");
         if (restore.At("status", "completionTime") is null) return WaitFor(restore);
@@ -241,7 +243,7 @@ internal static class RecoverySteps
     }
 
     // Unless the replaced volume has all rows, a standby sets its data aside.
-    private static DatabaseStep? Retire(DatabaseWorld world, string member)
+    private static OperationStep? Retire(DatabaseWorld world, string member)
     {
         var first = world.PodNameOf(First);
         var isRedundant = world.Operation.HasAllRows == true && (world.Leader ?? first) == first
@@ -260,7 +262,7 @@ internal static class RecoverySteps
         return isKept || claim.IsTerminating() ? null : KeepUntil(world, member, Timestamps.Format(until));
     }
 
-    private static DatabaseStep? KeepUntil(DatabaseWorld world, string member, string? time) => Edit(
+    private static OperationStep? KeepUntil(DatabaseWorld world, string member, string? time) => Edit(
         PersistentVolumeClaim.Resource, world.ClaimOf(member),
             one => one.Annotate(DatabaseAnnotations.KeptUntil, time));
 

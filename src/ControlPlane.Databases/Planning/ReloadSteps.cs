@@ -1,10 +1,11 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -21,9 +22,8 @@ internal static class ReloadSteps
 
     /// <param name="restart">Changes the template with a restart.</param>
     /// <returns>Null if the change needs a restart, whatever the server reports.</returns>
-    public static DatabaseStep? Begin(DatabaseWorld world, string member, JsonObject wanted, DatabaseStep restart)
+    public static OperationStep? Begin(DatabaseWorld world, string member, JsonObject wanted, OperationStep restart)
     {
-        if (!world.IsRunByController) return null;
         if (world.Database.Engine != DatabaseEngine.Postgres || !world.IsReady(member)) return null;
         var stored = world.SetOf(member)!;
         if (!JsonNode.DeepEquals(WithoutParameters(stored), WithoutParameters(wanted))) return null;
@@ -46,10 +46,10 @@ internal static class ReloadSteps
     }
 
     /// <summary>Also for an operation that is forgotten. A pod that cannot reload is replaced.</summary>
-    public static DatabaseStep? Finish(DatabaseWorld world) =>
+    public static OperationStep? Finish(DatabaseWorld world) =>
         DatabaseMembers.All.FirstStep(member => Finish(world, member));
 
-    private static DatabaseStep? Finish(DatabaseWorld world, string member)
+    private static OperationStep? Finish(DatabaseWorld world, string member)
     {
         var stored = world.SetOf(member);
         if (stored.Annotation(ReloadAnnotation) is not { } generation) return null;

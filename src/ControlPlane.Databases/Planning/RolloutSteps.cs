@@ -3,10 +3,11 @@ using ControlPlane.Api.Kinds.ControllerRevisions;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -22,11 +23,11 @@ internal static class RolloutSteps
     public static string? FallbackOf(JsonObject? set) =>
         set.Annotation(Revisions.ReleasePending)?.Split(',') is [_, _, UndoAction, var revision] ? revision : null;
 
-    public static DatabaseStep CreateSet(DatabaseWorld world, JsonObject set) =>
+    public static OperationStep CreateSet(DatabaseWorld world, JsonObject set) =>
         Create(StatefulSet.Resource, world.Own(Prepare(world, set))) with { Note = $"creating {LabelOf(set)}" };
 
     /// <summary>Changes a StatefulSet for good, because its former template would not work or is no better.</summary>
-    public static DatabaseStep Replace(DatabaseWorld world, JsonObject set)
+    public static OperationStep Replace(DatabaseWorld world, JsonObject set)
     {
         set.Annotate(Revisions.ReleasePending, null);
         Prepare(world, set);
@@ -34,7 +35,7 @@ internal static class RolloutSteps
     }
 
     /// <summary>Changes a StatefulSet on trial.</summary>
-    public static DatabaseStep Try(DatabaseWorld world, string member, JsonObject wanted)
+    public static OperationStep Try(DatabaseWorld world, string member, JsonObject wanted)
     {
         if ((RequireOneReplica(world, member) ?? world.AwaitObserved(member)) is { } obstacle) return obstacle;
         if (CheckSteps.Before(world, member, wanted) is { } check) return check;
@@ -64,14 +65,14 @@ internal static class RolloutSteps
         var image = new RunningImage(world.PodOf(primary)!);
         var needsRecord = MemberTemplate.IsMember(stored) && !image.IsNamedBy(wanted);
         image.Pin(wanted);
-        DatabaseStep otherwise = !needsRecord ? update : new Fail("postgres keeps its image, because its primary has "
+        OperationStep otherwise = !needsRecord ? update : new Fail("postgres keeps its image, because its primary has "
             + "not recorded how it sorts text; see `controlplane app status`, and try again");
         var command = DatabaseEngine.CommandOf(DatabaseMemberScripts.RecordCollations);
         return new Exec(world.PodOf(primary)!, command, update, otherwise);
     }
 
     /// <summary>Ends the trial of a template, also one that a forgotten operation has begun.</summary>
-    public static DatabaseStep? Follow(DatabaseWorld world)
+    public static OperationStep? Follow(DatabaseWorld world)
     {
         var member = DatabaseMembers.All.FirstOrDefault(one => FallbackOf(world.SetOf(one)) is not null);
         if (member is null) return null;
@@ -97,7 +98,7 @@ internal static class RolloutSteps
     }
 
     /// <summary>Changes one member at a time: first those that are down anyway, and last the primary.</summary>
-    public static DatabaseStep? Roll(DatabaseWorld world)
+    public static OperationStep? Roll(DatabaseWorld world)
     {
         var primary = world.Primary;
         foreach (var member in DatabaseMembers.All.OrderBy(world.IsUp).ThenBy(member => member == primary))
@@ -114,7 +115,7 @@ internal static class RolloutSteps
         return null;
     }
 
-    public static DatabaseStep? RequireOneReplica(DatabaseWorld world, string member) =>
+    public static OperationStep? RequireOneReplica(DatabaseWorld world, string member) =>
         DatabaseTemplate.ReplicaProblemOf(world.SetOf(member)!) is { } problem
             ? new Fail($"{world.Engine} failed: {problem}") : null;
 
@@ -144,7 +145,7 @@ internal static class RolloutSteps
         return JsonNode.DeepEquals(stored.At("spec", "template"), template) ? null : set;
     }
 
-    private static DatabaseStep Revert(DatabaseWorld world, JsonObject stored)
+    private static OperationStep Revert(DatabaseWorld world, JsonObject stored)
     {
         var set = stored.Copy();
         set.Annotate(Revisions.ReleasePending, null);

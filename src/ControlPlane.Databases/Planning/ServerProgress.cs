@@ -4,7 +4,7 @@ using System.Text.Json;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Views;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -109,7 +109,7 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
             HasNewRequest = _server.Spec.Request?.Token == TokenOf(status),
         };
         var described = report.ToStatus() with { RequestToken = TokenOf(status) };
-        var hasRun = world.IsRunByController && described.Conditions.IsTrue(DatabaseCondition.Applied);
+        var hasRun = described.Conditions.IsTrue(DatabaseCondition.Applied);
         return hasRun ? described with { AppliedSpec = SettingsOf(_server.Spec) } : described;
     }
 
@@ -143,7 +143,7 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
         var spec = _server.Spec;
         var changesVersion = request.Action is DatabaseAction.Upgrade or DatabaseAction.UndoUpgrade
             || (request.Action == DatabaseAction.Restore && spec.Version > world.DataVersion);
-        var needsPin = world.IsRunByController && changesVersion && request.Version is null;
+        var needsPin = changesVersion && request.Version is null;
         return needsPin ? request with { Version = spec.Version, Image = spec.Image } : request;
     }
 
@@ -156,7 +156,7 @@ internal sealed class ServerProgress(DatabaseWorld world, string clusterId)
             status = status with { LastOperation = replaced with { Failure = failure } };
         }
 
-        if (world.IsRunByController && request is { Action: DatabaseAction.Apply, Token: { } token })
+        if (request is { Action: DatabaseAction.Apply, Token: { } token })
         {
             status = status with { AppliedToken = token };
         }

@@ -10,9 +10,10 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Views;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.CommonSteps;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -24,10 +25,10 @@ internal static class ServerSteps
     private static readonly TimeSpan Retention = PreviousClaim.RetentionDays * TimeSpan.FromDays(1);
 
     /// <summary>Returns writes that do not depend on each other.</summary>
-    public static IEnumerable<DatabaseStep> Publish(DatabaseWorld world, JsonObject server)
+    public static IEnumerable<OperationStep> Publish(DatabaseWorld world, JsonObject server)
     {
         var name = world.Declared.Name;
-        List<DatabaseStep?> steps =
+        List<OperationStep?> steps =
         [
             AdmitClients(world),
             SetFinalizer(server, isWanted: world.Declared.Spec.DeletionPolicy == "Delete"),
@@ -38,9 +39,9 @@ internal static class ServerSteps
             PublishUrl(world),
             RecordVersion(world),
         ];
-        return steps.OfType<DatabaseStep>();
+        return steps.OfType<OperationStep>();
 
-        DatabaseStep? Adopt(ResourceDescriptor resource, JsonObject? stored) =>
+        OperationStep? Adopt(ResourceDescriptor resource, JsonObject? stored) =>
             Edit(resource, stored, item => world.Own(item));
     }
 
@@ -55,7 +56,7 @@ internal static class ServerSteps
     }
 
     /// <summary>Carries out the deletion policy of an object that is being deleted.</summary>
-    public static DatabaseStep? Release(DatabaseWorld world, JsonObject server, string clusterId)
+    public static OperationStep? Release(DatabaseWorld world, JsonObject server, string clusterId)
     {
         var retired = world.Claims.Where(_ => world.Declared.Spec.DeletionPolicy == "Delete")
             .Where(claim => claim.Annotation(DatabaseAnnotations.DeleteAfter) is null);
@@ -65,7 +66,7 @@ internal static class ServerSteps
 
     /// <summary>Deletes what a deleted object has left, once all of its claims have expired and nothing runs.</summary>
     /// <param name="isInUse">Whether any pod or StatefulSet names one of the claims.</param>
-    public static DatabaseStep? Sweep(DatabaseWorld world, string clusterId, bool isInUse)
+    public static OperationStep? Sweep(DatabaseWorld world, string clusterId, bool isInUse)
     {
         // In a restored cluster, the object may have returned after the backup.
         var isExpired = world.Claims.Any() && world.Claims.All(claim =>
@@ -84,10 +85,10 @@ internal static class ServerSteps
         && world.Claims.All(claim => claim.IsTerminating()) && !world.Snapshot.All(StatefulSet.Resource).Any()
         && world.Snapshot.Find(Service.Resource, world.Declared.Name) is null;
 
-    private static DatabaseStep? SetDeletionTime(JsonObject claim, string? time) =>
+    private static OperationStep? SetDeletionTime(JsonObject claim, string? time) =>
         Edit(PersistentVolumeClaim.Resource, claim, one => one.Annotate(DatabaseAnnotations.DeleteAfter, time));
 
-    private static DatabaseStep? SetFinalizer(JsonObject stored, bool isWanted)
+    private static OperationStep? SetFinalizer(JsonObject stored, bool isWanted)
     {
         var finalizers = stored.Texts("metadata", "finalizers");
         if (finalizers.Remove(Finalizer) == isWanted) return null;
@@ -96,7 +97,7 @@ internal static class ServerSteps
     }
 
     // A policy of its own, so that users' edits to the first one stay.
-    private static DatabaseStep? AdmitClients(DatabaseWorld world)
+    private static OperationStep? AdmitClients(DatabaseWorld world)
     {
         var database = world.Declared;
         var name = $"{database.Name}-clients";
@@ -119,7 +120,7 @@ internal static class ServerSteps
     }
 
     // An app has the URL in its config, and its quota may have no room for another Secret.
-    private static DatabaseStep? PublishUrl(DatabaseWorld world)
+    private static OperationStep? PublishUrl(DatabaseWorld world)
     {
         var database = world.Declared;
         var secret = database.NewObject(Secret.Resource, database.UrlSecretName);
@@ -138,7 +139,7 @@ internal static class ServerSteps
         return Put(world, Secret.Resource, secret, "data");
     }
 
-    private static DatabaseStep? RecordVersion(DatabaseWorld world)
+    private static OperationStep? RecordVersion(DatabaseWorld world)
     {
         if (world.IsOfApp || !DatabaseWorld.IsLabeledWithVersion(world.ClaimOf(DatabaseMembers.First))) return null;
         var map = world.Declared.NewObject(ConfigMap.Resource, world.Declared.StateName);
@@ -147,7 +148,7 @@ internal static class ServerSteps
             : Edit(ConfigMap.Resource, world.StateRecord, stored => stored.Restore("data", map));
     }
 
-    private static DatabaseStep? Put(
+    private static OperationStep? Put(
         DatabaseWorld world, ResourceDescriptor resource, JsonObject wanted, string field) =>
         world.Snapshot.Find(resource, wanted.Text("metadata", "name")) is { } stored
             ? Edit(resource, stored, item => world.Own(item).Restore(field, wanted))

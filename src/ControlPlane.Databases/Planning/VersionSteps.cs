@@ -5,10 +5,11 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
 using ControlPlane.Databases.Objects;
-using static ControlPlane.Databases.Planning.CommonSteps;
-using static ControlPlane.Databases.Planning.DatabaseStep;
+using static ControlPlane.Controllers.Runtime.Operations.OperationStep;
+using static ControlPlane.Controllers.Runtime.Operations.Steps;
 
 namespace ControlPlane.Databases.Planning;
 
@@ -25,7 +26,7 @@ internal static class VersionSteps
 
     private const string First = DatabaseMembers.First, Incomplete = "incomplete";
 
-    public static DatabaseStep Upgrade(DatabaseWorld world)
+    public static OperationStep Upgrade(DatabaseWorld world)
     {
         if (world.Operation.Stage == DatabaseStage.Starting) return Start(world);
         var target = world.Declared;
@@ -59,7 +60,7 @@ internal static class VersionSteps
     }
 
     /// <summary>Swaps the current claim with the replaced one of the declared version.</summary>
-    public static DatabaseStep Undo(DatabaseWorld world)
+    public static OperationStep Undo(DatabaseWorld world)
     {
         var target = world.Declared;
         if (target.Version == world.Database.Version) return world.Enter(DatabaseStage.Converging);
@@ -72,7 +73,7 @@ internal static class VersionSteps
     }
 
     /// <summary>Deletes what an unfinished upgrade has created, and finishes one that is committed.</summary>
-    public static DatabaseStep? Settle(DatabaseWorld world)
+    public static OperationStep? Settle(DatabaseWorld world)
     {
         var database = world.Database;
         var others = world.Claims.Where(claim => claim != world.ClaimOf(First)).ToList();
@@ -89,7 +90,7 @@ internal static class VersionSteps
         return DatabaseTemplate.ClaimOf(wanted) == database.Claim ? RolloutSteps.Replace(world, wanted) : null;
     }
 
-    private static DatabaseStep Start(DatabaseWorld world)
+    private static OperationStep Start(DatabaseWorld world)
     {
         var target = world.Declared;
         if (target.Engine != DatabaseEngine.Postgres || world.Database.PredatesRoles)
@@ -117,20 +118,20 @@ internal static class VersionSteps
         ? new Fail("only a single instance changes its major version; first set replicas to 1") : null;
 
     // The server's pod gets the capacity back only if it is created after this one is gone.
-    private static DatabaseStep? DeleteAttempt(DatabaseWorld world) =>
+    private static OperationStep? DeleteAttempt(DatabaseWorld world) =>
         world.RemovePodNamed(world.Declared.UpgradePodName)
         ?? world.Claims.Where(claim => claim.Annotation(DatabaseAnnotations.Upgrade) == Incomplete)
             .Where(claim => !DatabaseWorld.IsLabeledWithVersion(claim))
             .FirstStep(claim => Delete(PersistentVolumeClaim.Resource, claim));
 
-    private static DatabaseStep? MakeCurrent(JsonObject? stored, int version) =>
+    private static OperationStep? MakeCurrent(JsonObject? stored, int version) =>
         Edit(PersistentVolumeClaim.Resource, stored, claim =>
         {
             ClaimSteps.SetVersion(claim, version);
             claim.Annotate(DatabaseAnnotations.Upgrade, null);
         });
 
-    private static DatabaseStep? Retire(DatabaseWorld world, JsonObject? stored) =>
+    private static OperationStep? Retire(DatabaseWorld world, JsonObject? stored) =>
         Edit(PersistentVolumeClaim.Resource, stored, claim =>
         {
             claim.Object("metadata", "labels")!.Remove(AppLabels.DatabaseVersion);

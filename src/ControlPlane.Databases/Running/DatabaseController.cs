@@ -9,8 +9,8 @@ using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Engines;
-using ControlPlane.Databases.Planning;
 
 namespace ControlPlane.Databases.Running;
 
@@ -31,7 +31,7 @@ internal sealed class DatabaseController : KeyedController<(string Namespace, st
     private readonly DatabaseRunner _runner;
     private readonly Func<LeaderState> _leader;
 
-    public DatabaseController(ControllerContext context, DatabaseExec exec, Func<LeaderState> leader)
+    public DatabaseController(ControllerContext context, PodExec exec, Func<LeaderState> leader)
         : base(context, "database-controller", WorkerCount)
     {
         _runner = new(context.Client, exec, context.Time);

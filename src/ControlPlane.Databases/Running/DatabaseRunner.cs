@@ -13,28 +13,17 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Databases.Planning;
-using static ControlPlane.Databases.Planning.DatabaseStep;
 
 namespace ControlPlane.Databases.Running;
 
-/// <summary>Runs a command in a pod's container <c>postgres</c>, and returns why it failed, or null.</summary>
-internal delegate Task<string?> DatabaseExec(Pod pod, string[] command, CancellationToken stop);
-
-/// <summary>An operation after a step.</summary>
-internal sealed record StepOutcome(DatabaseOperation Operation, bool IsWaiting = false, bool HasEnded = false);
-
-/// <summary>Reads a database's objects, and carries out the planner's steps, for the leader or a client.</summary>
-/// <param name="exec">Null if the caller has no way to pods.</param>
-internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec, TimeProvider time)
+/// <summary>Reads a database's objects, and carries out the planner's steps.</summary>
+/// <param name="exec">Runs a command in a pod's container <c>postgres</c>.</param>
+internal sealed class DatabaseRunner(IResourceClient client, PodExec exec, TimeProvider time)
 {
-    private const int NotesMax = 30;
-
-    // As in earlier releases, whose clients may write the same objects.
-    private static readonly WriteQuery Query = new("controlplane-deploy");
-
-    private static readonly TimeSpan ExecTimeout = TimeSpan.FromMinutes(2), CheckTimeout = TimeSpan.FromSeconds(20);
+    private const string Clash = "it exists and does not belong to this database; delete it, or choose another name";
 
     /// <summary>
     /// The order matters. Patroni's lock is read after the pods, so that it shows the last act of one that is gone, and
@@ -51,12 +40,12 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
             await AddAsync(resource, labels);
         }
 
-        var first = new DatabaseSnapshot(items);
+        var first = new ObjectSnapshot(items);
         foreach (var name in first.All(StatefulSet.Resource).Select(RolloutSteps.FallbackOf))
         {
             if (string.IsNullOrEmpty(name)) continue;
             var key = new ResourceKey(ControllerRevision.Resource, database.Namespace, name);
-            if (await FindIfPermittedAsync(key, stop) is { } revision) items.Add(revision);
+            if (await client.FindAsync(key, stop) is { } revision) items.Add(revision);
         }
 
         var isRestoring = operation.Request.Action == DatabaseAction.Restore || database.Spec.Source is not null
@@ -68,13 +57,12 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
         var isRotated = DatabaseCredentials.IsRotated(first.Find(Secret.Resource, database.Name));
         var readers = server is not null && isRotated ? await ListReadersAsync(database, operation, stop) : [];
         var now = DateTimeOffset.FromUnixTimeSeconds(time.GetUtcNow().ToUnixTimeSeconds());
-        return new(database, new DatabaseSnapshot(items), operation, now)
+        return new(database, new ObjectSnapshot(items), operation, now)
         {
             NewToken = NewToken,
             NewCertificate = NewCertificate,
             Server = server,
-            CanExec = exec is not null,
-            Readers = new DatabaseSnapshot(readers),
+            Readers = new ObjectSnapshot(readers),
         };
 
         async Task AddAsync(ResourceDescriptor resource, string? selector = null)
@@ -85,131 +73,21 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
         }
     }
 
-    /// <summary>A rejected write fails the operation, and one that has lost a race leaves it unchanged.</summary>
-    public async Task<StepOutcome> RunAsync(DatabaseWorld world, DatabaseStep step, CancellationToken stop)
+    /// <summary>An operation that fails continues as a repair, and a repair ends.</summary>
+    public async Task<StepOutcome<DatabaseOperation>> RunAsync(
+        DatabaseWorld world, OperationStep step, CancellationToken stop)
     {
-        try
-        {
-            return await RunAsync(world, step, world.Operation, stop);
-        }
-        catch (ApiException race) when (race.Status.Code is 404 or 409)
-        {
-            return new(world.Operation, IsWaiting: true);
-        }
-        catch (ApiException rejection) when (rejection.Status.Code is 400 or 403 or 422)
-        {
-            return Abort(world.Operation, rejection.Message);
-        }
-    }
-
-    public static StepOutcome Abort(DatabaseOperation operation, string reason)
-    {
+        var database = world.Declared;
+        var runner = new StepRunner(client, database.Namespace, world.Now, database.Owns, Clash) { RunInPod = exec };
+        var outcome = await runner.RunAsync(world.Operation, step, stop);
+        if (outcome.Failure is not { } reason) return outcome;
+        var operation = outcome.Operation;
         if (operation.Failure is not null) return new(operation, HasEnded: true);
         var failed = operation with { Failure = reason, Stage = DatabaseStage.Converging };
         return new(failed, HasEnded: operation.Request.Action == DatabaseAction.Repair);
     }
 
     public static string NewToken(int length) => RandomNumberGenerator.GetHexString(length, lowercase: true);
-
-    private async Task<StepOutcome> RunAsync(
-        DatabaseWorld world, DatabaseStep step, DatabaseOperation operation, CancellationToken stop)
-    {
-        if (step is Save save) operation = save.Operation;
-        if (step.Note is { } note && !operation.Notes.Contains(note) && operation.Notes.Length < NotesMax)
-        {
-            operation = operation with { Notes = operation.Notes.Add(note) };
-        }
-
-        var progress = new StepOutcome(operation with { WaitingFor = null, WaitingSince = null });
-        switch (step)
-        {
-            case Write write:
-                await WriteAsync(world.Declared, write, stop);
-                return progress;
-            case Attempt attempt:
-                return await AttemptAsync(world, attempt, operation, stop);
-            case Batch batch:
-                foreach (var part in batch.Steps) progress = await RunAsync(world, part, progress.Operation, stop);
-                return progress;
-            case Exec command:
-                return await RunAsync(world, await ExecAsync(command, stop), operation, stop);
-            case Wait wait:
-                var since = operation.WaitingFor == wait.Reason ? operation.WaitingSince : world.Now;
-                return new(operation with { WaitingFor = wait.Reason, WaitingSince = since }, IsWaiting: true);
-            case Fail failure:
-                return Abort(operation, failure.Reason);
-            default:
-                return progress with { HasEnded = step is Done };
-        }
-    }
-
-    private async Task<StepOutcome> AttemptAsync(
-        DatabaseWorld world, Attempt attempt, DatabaseOperation operation, CancellationToken stop)
-    {
-        try
-        {
-            return await RunAsync(world, attempt.Step, operation, stop);
-        }
-        catch (ApiException rejection) when (rejection.Status.Code is 400 or 403 or 422)
-        {
-            return await RunAsync(world, attempt.IfRejected(rejection.Status), operation, stop);
-        }
-    }
-
-    private async Task<DatabaseStep> ExecAsync(Exec step, CancellationToken stop)
-    {
-        if (exec is null) return new Fail("postgres has an unfinished change; run `controlplane deploy`");
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        timeout.CancelAfter(step.IsQuick ? CheckTimeout : ExecTimeout);
-        string? problem;
-        try
-        {
-            problem = await exec(step.Target, step.Command, timeout.Token);
-        }
-        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
-        {
-            problem = $"pod/{step.Target.Metadata.Name} does not respond";
-        }
-
-        if (problem is null) return step.Then;
-        return step.Otherwise is Fail failure ? new Fail($"{failure.Reason}\n{problem}") : step.Otherwise;
-    }
-
-    private async Task WriteAsync(DatabaseObjects database, Write write, CancellationToken stop)
-    {
-        var document = write.Document;
-        var key = new ResourceKey(write.Resource, database.Namespace, document.Text("metadata", "name"));
-        if (write.How is Verb.Delete or Verb.ForceDelete)
-        {
-            var graceSeconds = write.How == Verb.ForceDelete ? 0 : (long?)null;
-            var query = new DeleteQuery(DeletePropagation.Background, graceSeconds, document.Text("metadata", "uid"));
-            await client.DeleteIfExistsAsync(key, query, stop);
-            return;
-        }
-
-        if (write.How == Verb.DryRun)
-        {
-            var dryRun = Query with { DryRun = true };
-            await client.CreateAsync(key.Resource, key.Namespace, JsonBytes.Of(document), dryRun, stop);
-            return;
-        }
-
-        var stored = write.How == Verb.Update ? null : (await client.FindAsync(key, stop))?.ToDocument();
-        if (stored is not null && !database.Owns(stored))
-        {
-            throw ApiErrors.Forbidden(key.Resource, key.Name,
-                "it exists and does not belong to this database; delete it, or choose another name");
-        }
-
-        if (write.How == Verb.Create || (write.How == Verb.Replace && stored is null))
-        {
-            await client.CreateAsync(key.Resource, key.Namespace, JsonBytes.Of(document), Query, stop);
-            return;
-        }
-
-        if (stored is not null) document.Metadata().Restore("resourceVersion", stored.Metadata());
-        await client.UpdateAsync(key, null, JsonBytes.Of(document), Query, stop);
-    }
 
     // The pod of a check has none of the database's labels, which its Service selects.
     private async Task<List<ResourceObject>> ReadForChecksAsync(
@@ -221,7 +99,7 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
         var owners = pod?.As<Pod>().Metadata.OwnerReferences;
         if (owners?.Any(owner => owner.Uid == server.Metadata.Uid) == true) found.Add(pod!);
         if (server.Status.Operation is null) return found;
-        foreach (var claim in new DatabaseSnapshot(parts).All(PersistentVolumeClaim.Resource).Where(database.Owns))
+        foreach (var claim in new ObjectSnapshot(parts).All(PersistentVolumeClaim.Resource).Where(database.Owns))
         {
             if (claim.Text("spec", "volumeName") is not [_, ..] name) continue;
             var volume = await client.FindAsync(new ResourceKey(PersistentVolume.Resource, null, name), stop);
@@ -266,19 +144,6 @@ internal sealed class DatabaseRunner(IResourceClient client, DatabaseExec? exec,
         }
 
         return configs;
-    }
-
-    private async Task<ResourceObject?> FindIfPermittedAsync(ResourceKey key, CancellationToken stop)
-    {
-        try
-        {
-            return await client.FindAsync(key, stop);
-        }
-        catch (ApiException denied) when (denied.Status.Code == 403)
-        {
-            // Only a revert needs it.
-            return null;
-        }
     }
 
     // Self-signed and never renewed: it serves clients that require encryption without verification, as on Heroku.

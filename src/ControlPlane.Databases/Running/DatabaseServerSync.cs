@@ -2,10 +2,12 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Databases.Planning;
 
@@ -39,7 +41,6 @@ internal sealed class DatabaseServerSync(
             ?? DatabasePlanner.Begin(new() { Action = DatabaseAction.Repair }, DatabaseRunner.NewToken(16));
         var declared = new DatabaseObjects(stem, @namespace, DatabaseWorld.TargetOf(spec, operation.Request));
         var world = await runner.ReadAsync(declared, operation, server, stop);
-        world = world with { IsRunByController = true };
         if (server is { Metadata.IsBeingDeleted: true })
         {
             return await RunAsync(world, ServerSteps.Release(world, stored!.ToDocument(), leader.ClusterId), stop);
@@ -157,19 +158,19 @@ internal sealed class DatabaseServerSync(
             record(new PlanStep.Event(stored.Key, stored.Uid, null, type, reason, message));
     }
 
-    private async Task<TimeSpan?> RunAsync(DatabaseWorld world, DatabaseStep? step, CancellationToken stop)
+    private async Task<TimeSpan?> RunAsync(DatabaseWorld world, OperationStep? step, CancellationToken stop)
     {
         if (step is null) return null;
         var outcome = await runner.RunAsync(world with { Operation = new() }, step, stop);
         return outcome.Operation.Failure is { } rejection ? throw ApiErrors.BadRequest(rejection) : TimeSpan.Zero;
     }
 
-    // The controller of releases removes an abandoned lock that has this label.
+    // During an upgrade, the previous release's client can still run a planner of its own, under the app's lock.
     private async Task<bool> IsClientActingAsync(DatabaseObjects database, CancellationToken stop)
     {
         var key = new ResourceKey(Lease.Resource, database.Namespace, $"{database.App}.release");
         var lease = (await client.FindAsync(key, stop))?.ToDocument();
-        return lease.At("metadata", "labels", DatabaseObjects.LockLabel) is not null
+        return lease.At("metadata", "labels", AppLabels.Lock) is not null
             && lease.Annotation(DatabaseAnnotations.Delegated) != "true";
     }
 

@@ -1,3 +1,4 @@
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Pods;
@@ -103,7 +104,11 @@ internal sealed class ServiceProblems(ClusterSnapshot cluster)
     private bool PrecedesItsWorkload(Service service)
     {
         var metadata = service.Metadata;
-        if (metadata.Annotations?.ContainsKey(Revisions.ReleasePending) == true) return true;
+        if (metadata.Annotations?.Keys.Any(key => key is AppAnnotations.Operation or Revisions.ReleasePending) == true)
+        {
+            return true;
+        }
+
         return cluster.DatabaseServers[(metadata.Namespace, metadata.Name)]
             .Any(server => server.Status.Phase is null or DatabasePhase.Creating);
     }

@@ -75,7 +75,7 @@ internal static class WarningReasons
         [
             "BackOff", "ErrImageNeverPull", "Evicted", "Failed", "FailedAllocateDevices", "FailedAttachVolume",
             "FailedCreatePodSandBox", "FailedPostStartHook", "FailedScheduling", "InspectFailed", "NodeNotReady",
-            "Unhealthy", "VolumeNodeLost",
+            "StartupRejected", "Unhealthy", "VolumeNodeLost",
         ],
         [nameof(WorkloadProblems)] =
         [

@@ -20,7 +20,7 @@ internal sealed class DashboardUser(ApiServerHost api, Caller caller) : IDashboa
 
     public INodeDrain Drain => new NodeDrain(api.Client.For(caller));
 
-    public IAppAccess Apps => new DashboardApps(this, caller.Name, api.Logs, api.LogHistory) { Images = api.Images };
+    public IAppAccess Apps => new DashboardApps(this, api.LogHistory) { Images = api.Images };
 
     public IManifestApplier Manifests => new DashboardApplier(api, caller);
 

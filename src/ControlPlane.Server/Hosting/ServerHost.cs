@@ -6,8 +6,8 @@ using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Storage;
-using ControlPlane.Apps.Locking;
-using ControlPlane.Apps.Rollouts;
+using ControlPlane.Apps.Running;
+using ControlPlane.Apps.Versions;
 using ControlPlane.Backups.Volumes;
 using ControlPlane.Client.Logging;
 using ControlPlane.Controllers;
@@ -22,6 +22,7 @@ using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
 using ControlPlane.Server.Configuration;
 using ControlPlane.Server.Migrations;
+using ControlPlane.Server.Migrations.Apps;
 using ControlPlane.Server.Notifications;
 using ControlPlane.Server.Security;
 using Microsoft.Extensions.Logging;
@@ -68,7 +69,7 @@ internal sealed class ServerHost : IAsyncDisposable
         others.AddRange(_backups.ControllersOf(identity, log));
         others.Add(context => new DatabaseController(context, new DatabaseHooks(api).ExecAsync,
             () => new LeaderState(opened.Id, _backups.FailingArchives)));
-        others.Add(_backups.UnlessHeld(context => new RotationController(context)));
+        others.Add(_backups.UnlessHeld(context => new AppController(context, () => opened.Id)));
         var caches = new SharedCaches(api.Client, TimeProvider.System, log.For("controllers"));
         Task LeadAsync(long term, CancellationToken ended) => new ControllerRuntime(
             api.Client.InTerm(term),
@@ -335,6 +336,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 OnHeartbeat = heartbeats.OnHeartbeat,
                 AllowedOrigins = settings.Find(ServerFlags.AllowedOrigins) ?? [],
                 Yaml = new YamlCodec(),
+                CheckApp = AppSpecs.ProblemOf,
                 Images = new(Path.Combine(settings.DataDirectory, "registry"))
                 {
                     QuotaBytes = settings.FindValue(ServerFlags.RegistryQuota)

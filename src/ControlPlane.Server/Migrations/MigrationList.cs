@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Kinds.Clusters;
-using ControlPlane.Apps.Rollouts;
 using ControlPlane.Backups.Volumes;
+using ControlPlane.Server.Migrations.Apps;
 
 namespace ControlPlane.Server.Migrations;
 
@@ -16,6 +16,7 @@ internal static class MigrationList
         new("app-defaults", (context, stop) => AppDefaultsMigration.RunAsync(context.Client, stop)),
         new("binding-levels", BindingLevelMigration.RunAsync),
         new("last-copies", (context, stop) => VolumeMarks.MigrateLastCopiesAsync(context.Client, stop)),
+        new("apps", (context, stop) => AppAdoption.RunAllAsync(context.Client, TimeProvider.System, stop)),
     ];
 
     /// <summary>Returns the settings with which a cluster has nothing to migrate.</summary>

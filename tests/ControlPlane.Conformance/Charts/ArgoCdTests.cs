@@ -81,6 +81,36 @@ public sealed class ArgoCdTests(ITestOutputHelper output) : GitOpsCluster(output
         Assert.Equal(synced, await RunAsync(Show("kinds")));
     }
 
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "gitops")]
+    public async Task Argo_CD_deploys_an_App_and_shows_a_broken_version_while_the_old_one_runs()
+    {
+        const string ShowApp = "kubectl get apps.controlplane.dev shop -o jsonpath='{.status.phase} {.status.release}'";
+        var argo = Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_ARGOCD");
+        Assert.SkipWhen(argo is null, "CONTROLPLANE_TEST_ARGOCD is not set");
+        await StartAsync();
+        await StartArgoAsync(argo);
+        await RunAsync("git init -q repository");
+        await CommitAsync("shop", AppOf("one"), "one");
+        await ApplyAsync(ApplicationOf("shop"));
+        await UntilAsync(Show("shop"), "^Synced Healthy Succeeded");
+        Assert.Equal("Released 1", await RunAsync(ShowApp));
+
+        await CommitAsync("shop", AppOf("broken"), "broken");
+        var degraded = await UntilAsync(Show("shop"), "^Synced Degraded Succeeded");
+        await RunAsync("$CLI app config set -a shop A=1");
+        await RefreshAsync();
+        Assert.Equal(degraded, await UntilAsync(Show("shop"), "^Synced Degraded"));
+        Assert.Equal("Failed 2", await RunAsync(ShowApp));
+        Assert.Matches("worker +1 +1 .*test one", await RunAsync("$CLI app status -a shop"));
+
+        await CommitAsync("shop", AppOf("two"), "two");
+        await UntilAsync(Show("shop"), "^Synced Healthy Succeeded");
+        Assert.Equal("Released 3", await RunAsync(ShowApp));
+        Assert.Equal("one broken two", await MigrationsAsync());
+    }
+
     private static string Show(string application) => $"kubectl -n argocd get application {application} -o jsonpath='"
         + "{.status.sync.status} {.status.health.status} {.status.operationState.phase} "
         + "{.status.operationState.message} {.status.history[*].id}'";
@@ -144,9 +174,11 @@ public sealed class ArgoCdTests(ITestOutputHelper output) : GitOpsCluster(output
         return RunAsync("kubectl apply -f manifest.yaml");
     }
 
-    private async Task ReleaseWebAsync(string version)
+    private Task ReleaseWebAsync(string version) => CommitAsync("web", WebOf(version), version);
+
+    private async Task CommitAsync(string directory, string manifest, string version)
     {
-        Write("repository/web/all.yaml", WebOf(version));
+        Write($"repository/{directory}/all.yaml", manifest);
         await RunAsync($"cd repository; git add .; git -c user.name=test -c user.email=a@test commit -qm {version}");
         if (version != "one") await RefreshAsync();
     }

@@ -25,6 +25,8 @@ public abstract class GitOpsCluster(ITestOutputHelper output) : IAsyncDisposable
 
     protected int PostgresVersion { get; private set; }
 
+    private string Psql => $"/usr/lib/postgresql/{PostgresVersion}/bin/psql";
+
     private protected Scratch Scratch => _pool.Scratch;
 
     protected Dictionary<string, string> Variables { get; } = [];
@@ -54,6 +56,26 @@ public abstract class GitOpsCluster(ITestOutputHelper output) : IAsyncDisposable
                 args: [{{version}}]
                 readinessProbe: {periodSeconds: 2, exec: {command: [sh, -c, 'test {{version}} != broken']} }
         """;
+
+    /// <summary>Each migration adds a row with its version to the table <c>runs</c>.</summary>
+    /// <param name="version">The worker exits if it is <c>broken</c>.</param>
+    protected string AppOf(string version) => $$"""
+        apiVersion: controlplane.dev/v1
+        kind: App
+        metadata: {name: shop}
+        spec:
+          image: postgres:{{PostgresVersion}}
+          processes:
+            worker: trap exit TERM; test {{version}} != broken || exit 3; busybox sleep 9999 & wait
+            release: >-
+              {{Psql}} "$DATABASE_URL" -c 'create table if not exists runs (name text)'
+              -c "insert into runs values ('{{version}}')"
+          settings:
+            databases: {postgres: {version: {{PostgresVersion}}, cpu: "0.01"} }
+        """;
+
+    protected Task<string> MigrationsAsync() =>
+        RunAsync("echo 'table runs' | $CLI app db shell postgres -a shop -- -At | xargs");
 
     protected async Task StartAsync()
     {

@@ -29,6 +29,21 @@ public sealed class HelmOwnKindTests(ITestOutputHelper output) : GitOpsCluster(o
         await Task.WhenAll([.. BrokenObjects().Select(FailAsync), FixRolloutAsync(), BackUpBeforeUpgradeAsync()]);
     }
 
+    [SlowFact]
+    [Trait("Suite", "Long")]
+    [Trait("Part", "gitops")]
+    public async Task Helm_waits_for_the_release_of_an_App()
+    {
+        await StartAsync();
+        await InstallAsync("shop", AppOf("one"), TestTimeout.Flag);
+        Assert.Equal("one", await MigrationsAsync());
+        Assert.Matches("App/.*shop", await InstallAsync("shop", AppOf("broken"), "--timeout 10s", succeeds: false));
+        await UntilAsync("kubectl get apps", "shop +Failed +v1");
+        await InstallAsync("shop", AppOf("two"), TestTimeout.Flag);
+        Assert.Equal("one broken two", await MigrationsAsync());
+        Assert.Matches("shop +Released +v2", await RunAsync("kubectl get apps"));
+    }
+
     private (string Kind, string Spec)[] BrokenObjects() =>
     [
         ("Queue", "parent: absent"),

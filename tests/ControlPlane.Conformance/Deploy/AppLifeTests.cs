@@ -201,7 +201,7 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
             await kubectl.OkAsync("get", "deployment/shop-web", "-o", "jsonpath={..containerPort}"));
 
         Task<string> SpecsAsync() =>
-            kubectl.OkAsync("get", "deployments,replicasets,leases", "-o", "jsonpath={.items[*].spec}");
+            kubectl.OkAsync("get", "deployments,replicasets", "-o", "jsonpath={.items[*].spec}");
         var before = await SpecsAsync();
         Write("Procfile", "web: sleep 1000\nworker: sleep 999\nextra: sleep 999");
         await using var client = Start("deploy shop");
@@ -210,8 +210,12 @@ public sealed class AppLifeTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.NotEqual(before, await SpecsAsync());
         await RunAsync("app run -a shop -- mkdir /data/kept");
         Assert.Equal("kept\n", (await FinishAsync("app run -a shop -- busybox ls /data")).Output);
+        Assert.Contains("Rolled back", await RunAsync("app abort -a shop"));
         await Eventually.BecomesAsync(SpecsAsync, now => now == before);
-        Assert.Contains("Released v6", await RunAsync("app config unset -a shop A"));
+        await using var killed = Start("app config unset -a shop A");
+        await killed.WaitForLineAsync("worker: rolling out");
+        killed.KillHard();
+        await Eventually.BecomesAsync(() => RunAsync("app config get -a shop"), now => now == "B=2\n");
 
         await kubectl.OkAsync("set", "selector", "service/shop", "app=other");
         Assert.Contains("does not serve it", await RunAsync("app rollback -a shop", 1));

@@ -28,13 +28,14 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
     public async Task The_log_has_builds_migrations_releases_and_exits_of_pods_that_are_gone()
     {
         var kubectl = await StartAsync(1);
-        Write("Procfile", "worker: sh count.sh\nrelease: echo migrating $STEP; sleep ${STEP:-0}");
+        Write("Procfile", "worker: sh count.sh\nrelease: echo migrating");
         Write("Appfile.yaml",
             "{from: ../base.tar, build: {command: echo compiling}, processes: {run: {memory: 32Mi}}}");
         Assert.Contains("compiling", await RunAsync("deploy shop"));
         var job = Regex.Match(await RunAsync("app run -a shop --detach -- echo it's $HOME"), "job/[-a-z0-9]+").Value;
         await RunAsync("app run -a shop --detach -- busybox dd if=/dev/zero of=/dev/null bs=200M count=1");
-        await RunAsync("app config set -a shop STEP=0");
+        Write("Procfile", "worker: sh count.sh\nrelease: echo migrating 0");
+        await RunAsync("deploy shop");
         await kubectl.OkAsync("wait", "--for=condition=Complete", job);
         await kubectl.OkAsync("delete", job, "--cascade=foreground");
         Assert.Contains("add --all", await RunAsync($"logs {job}", 1));
@@ -52,10 +53,11 @@ public sealed class AppLogTests(ITestOutputHelper output) : IAsyncDisposable
 
         Assert.DoesNotContain("('Aborted')", _pool.Output);
 
-        await using var interrupted = Start("app config set -a shop STEP=1000");
+        Write("Procfile", "worker: sh count.sh\nrelease: sleep 1000");
+        await using var interrupted = Start("deploy shop");
         await interrupted.WaitForLineAsync("release: running");
         interrupted.Interrupt();
-        await interrupted.WaitForLineAsync("The migration goes on in job/shop-release");
+        await interrupted.WaitForLineAsync("The cluster continues the release");
         await interrupted.WaitForExitAsync();
 
         var log = await UntilLoggedAsync("ran out of memory (OOMKilled, limit 32Mi) and exited with code 137");

@@ -87,7 +87,7 @@ public sealed partial class DatabaseTests
         var move = $"controlplane volume move -n staging shop.postgres-{_postgres}";
         Assert.Contains(move, await RunAsync($"kubectl drain {node} {Flags}", isAdmin: true));
         Assert.Matches("postgres +down", await RunAsync("controlplane app status"));
-        Assert.Contains("postgres is down", await RunAsync("controlplane app config set MAINTENANCE=1"));
+        Assert.Contains("Released", await RunAsync("controlplane app config set MAINTENANCE=1"));
         await RunAsync($"kubectl uncordon {node}", isAdmin: true);
         await WaitForWritesAsync();
         Assert.DoesNotContain("warning", await RunAsync(move, isAdmin: true));

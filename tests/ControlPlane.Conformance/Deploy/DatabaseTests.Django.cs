@@ -26,7 +26,7 @@ public sealed partial class DatabaseTests
             RunAsync($"export CONTROLPLANE_REGISTRIES={Mirrors}; {Push}", exitCode);
 
         await RunAsync("git init -q");
-        Assert.Matches("(?s)postgres: backed up.*Applying sessions.0001_initial", await PushAsync());
+        Assert.Matches("(?s)Applying sessions.0001_initial.*postgres: backed up", await PushAsync());
         await WaitForCertificateAsync("shop.test", ca);
         Assert.Equal("users: ", await FetchAsync("shop.test", ca));
 

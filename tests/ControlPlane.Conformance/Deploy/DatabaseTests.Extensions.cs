@@ -43,7 +43,8 @@ public sealed partial class DatabaseTests
         await AddRitaAsync();
         WriteApp("postgres: {version: 17, image: 'gis:17', extensions: [postgis, vector, pg_cron], "
             + "parameters: {shared_preload_libraries: pg_cron, cron.database_name: app}}");
-        await RunAsync($"{creator} deploy --kubeconfig ../rita.kubeconfig; controlplane deploy");
+        if (release is not null) await RunAsync($"{creator} deploy --kubeconfig ../rita.kubeconfig");
+        await RunAsync("controlplane deploy");
         await SqlAsync("create table places as select n, st_point(n, 1) at, array[n, 2]::vector(2) embedding "
             + "from generate_series(1, 1000) n; create index on places using gist (at); "
             + "create index on places using hnsw (embedding vector_l2_ops)");

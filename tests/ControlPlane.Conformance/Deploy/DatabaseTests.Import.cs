@@ -131,7 +131,7 @@ public sealed partial class DatabaseTests
     [SlowFact]
     [Trait("Suite", "Long")]
     [Trait("Part", "databases")]
-    public async Task A_database_of_0_4_takes_the_upgrade_and_its_client_works_with_a_new_one()
+    public async Task A_database_of_0_4_takes_the_upgrade()
     {
         var old = Environment.GetEnvironmentVariable("RELEASE_BINARY_7fefa6d0");
         Assert.SkipWhen(old is null, "run .ci/long databases");
@@ -159,11 +159,5 @@ public sealed partial class DatabaseTests
         await RunAsync("controlplane app db restore postgres; controlplane app db restore redis");
         Assert.Equal("1", await SqlAsync("select count(*) from t"));
         Assert.Equal("one", await RedisAsync("get k"));
-
-        await RunAsync($"{old} app db export postgres ../p.dump; controlplane app db import postgres ../p.dump");
-        await RunAsync("controlplane app db destroy postgres --confirm shop; controlplane deploy");
-        Assert.DoesNotContain("restarting", await RunAsync($"{old} deploy"));
-        await RunAsync($"{old} app db import postgres ../p.dump; {old} app db backup postgres");
-        Assert.Equal("1|off", await SqlAsync("select count(*), current_setting($$is_superuser$$) from t"));
     }
 }

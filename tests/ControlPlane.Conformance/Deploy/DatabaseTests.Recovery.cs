@@ -87,15 +87,7 @@ public sealed partial class DatabaseTests
         var last = Acknowledged()[^1].Split('|');
         await RunAsync("controlplane deploy");
 
-        // This user may not run commands in pods.
-        await RunAsync("""
-            controlplane user add rita --role view -n staging -o ../rita.kubeconfig
-            kubectl create -n staging role restore --verb '*' \
-              --resource pods,pvc,volumebackups,volumebackups/data,volumerestores
-            kubectl create -n staging rolebinding restore --role restore --user rita
-            """, isAdmin: true);
-        Assert.Contains("checking that the database app opens needs",
-            await RunAsync($"controlplane app db restore postgres --time '{last[1]}' --kubeconfig ../rita.kubeconfig"));
+        await RunAsync($"controlplane app db restore postgres --time '{last[1]}'");
         Assert.Equal(last[0], await SqlAsync("select count(*) from orders"));
         await CheckIndexesAsync();
 

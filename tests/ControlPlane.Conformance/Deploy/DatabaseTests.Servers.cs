@@ -76,8 +76,7 @@ public sealed partial class DatabaseTests
     public async Task Replicas_of_0_5_are_adopted_and_every_killed_command_is_finished()
     {
         var old = Environment.GetEnvironmentVariable("RELEASE_BINARY_3dc7477c");
-        var older = Environment.GetEnvironmentVariable("RELEASE_BINARY_7fefa6d0");
-        Assert.SkipWhen(old is null || older is null, "run .ci/long replicas");
+        Assert.SkipWhen(old is null, "run .ci/long replicas");
         await StartReplicasAsync(machineCount: 3);
         await SetUpBackupsAsync();
         WriteApp(Three);
@@ -85,7 +84,7 @@ public sealed partial class DatabaseTests
         await SqlAsync("create table t as select 1 n");
         await RunAsync($"{old} app db backup postgres");
         await SqlAsync("insert into t values (2)");
-        await AdoptUnderTrafficAsync($"controlplane deploy; {old} deploy");
+        await AdoptUnderTrafficAsync("controlplane deploy");
 
         const string IsStopping = $"kubectl wait --for jsonpath={{.metadata.deletionTimestamp}} {DatabasePod}";
         await InterruptAsync(RestoreCommand, "KILL", $"{IsStopping} {TestTimeout.Flag}");
@@ -98,11 +97,9 @@ public sealed partial class DatabaseTests
         await InterruptAsync("controlplane app db rebuild postgres b", "KILL", $"[ $({Generation}) != {generation} ]");
         Assert.NotEqual(volume, await RunAsync(VolumeOfB));
 
-        // A client of 0.4 would replace the volume of a standby.
         await RunAsync($"kubectl delete {DatabasePod}");
         await PrintsAsync($"sleep 1; {Primary} -o name", @"^pod/shop-postgres-[bc]-0\z");
         await SqlAsync("insert into t values (3)");
-        Assert.Contains("with this release's client", await RunAsync($"{older} app db restore postgres", 1));
 
         WriteApp(One);
         await InterruptAsync("controlplane deploy", "INT", "! kubectl get sts shop-postgres-c >/dev/null", members: 1);
@@ -110,7 +107,7 @@ public sealed partial class DatabaseTests
         WriteApp(Three);
         await InterruptAsync("controlplane deploy", "KILL", "grep -q restarting ../printed");
         await EveryMemberHasAsync("1,3,4");
-        await RunAsync($"{old} app db destroy postgres --confirm shop");
+        await RunAsync("controlplane app db destroy postgres --confirm shop");
         await PrintsAsync("sleep 1; kubectl get databaseservers", "^No resources");
     }
 
@@ -119,15 +116,13 @@ public sealed partial class DatabaseTests
     [Trait("Part", "databases")]
     public async Task A_database_takes_a_minor_and_a_major_release_returns_and_outlasts_its_app_for_other_clients()
     {
-        var old = Environment.GetEnvironmentVariable("RELEASE_BINARY_3dc7477c");
-        Assert.SkipWhen(old is null, "run .ci/long databases");
         PatroniImage.AddTo(_pool.Registry);
         var (postgres, _) = await StartAsync(machineCount: 1);
-        await AddRitaAsync();
         WriteApp($"postgres: {{version: {postgres}, extra: [cache], extensions: [pg_stat_statements, citext, tasks]}}");
-        await RunAsync(
-            "export KUBECONFIG=../rita.kubeconfig; controlplane deploy; controlplane app db restart postgres");
-        Assert.StartsWith("No resources", await RunAsync("kubectl get databaseservers"));
+        await RunAsync("controlplane deploy");
+
+        // As a client of 0.5 leaves it.
+        await RunAsync($"kubectl delete {Shop} --cascade orphan; controlplane app db restart postgres");
         await SqlAsync("create table t as select 1 n, $$Ann$$::citext who; select count(*) from pg_stat_statements");
         await RunAsync($"{Admin} -d app_cache -c 'create table c as select 7' -c 'alter system set work_mem = 7168'");
 
@@ -178,10 +173,10 @@ public sealed partial class DatabaseTests
         await RotateWithKubectlAsync();
         Assert.Contains("previous settings",
             await DeployAsync($"postgres: {{version: {postgres}, parameters: {{work_mem: much}}}}", 1));
-        await NoDestroyOfAnAppDeletesASharedDatabaseAsync(old, postgres);
+        await NoDestroyOfAnAppDeletesASharedDatabaseAsync(postgres);
     }
 
-    // Her role lacks the kind, so the client runs the planner.
+    // Her role lacks DatabaseServers, so a client of 0.6 runs the planner.
     private async Task AddRitaAsync()
     {
         Write("../role.yaml", """
@@ -207,19 +202,17 @@ public sealed partial class DatabaseTests
             kubectl patch {{{Shop}}} --type merge -p "spec: {request: {token: $token, action: Rotate}}"
             kubectl wait --for jsonpath={.status.lastOperation.request.token}=$token {{{Shop}}} {{{TestTimeout.Flag}}}
             """);
-        await PrintsAsync("sleep 1; kubectl get events", "Rotate has released v\\d+ of the app shop");
+        await PrintsAsync("sleep 1; kubectl get events", "Released v\\d+: Rotate the password");
         Assert.DoesNotContain(Warning, await RunAsync("controlplane app status"));
     }
 
-    private async Task NoDestroyOfAnAppDeletesASharedDatabaseAsync(string oldClient, int postgres)
+    private async Task NoDestroyOfAnAppDeletesASharedDatabaseAsync(int postgres)
     {
         const string Parts = "kubectl get sts,pvc,secrets,services,netpol,cm -l controlplane.dev/database "
             + "-o jsonpath={..metadata.uid}{..deletionTimestamp}";
         await RunAsync($"kubectl patch {Shop} --type merge -p 'spec: {{clients: [{{app: other}}]}}'");
         await ApplyOrdersAsync(postgres, $"postgres:{postgres}", "size: 1Gi");
         var parts = await RunAsync(Parts);
-        Assert.Contains("use this release's client",
-            await RunAsync($"{oldClient} app destroy -a orders --confirm orders", 1));
         Assert.Contains("shop-postgres stays, because", await RunAsync("controlplane app destroy --confirm shop"));
         Assert.Equal(parts, await RunAsync(Parts));
         Assert.Equal("42", await SqlAsync("table t", "-a orders"));

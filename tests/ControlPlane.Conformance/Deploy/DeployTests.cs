@@ -111,7 +111,7 @@ public sealed class DeployTests(ITestOutputHelper output) : IAsyncDisposable
         Assert.Contains("zeta failed", await DeployAsync(1, "3", $"{Serve}\nworker: sleep 999\nzeta: {Crash}"));
         Assert.Contains("listen on 0.0.0.0:$PORT", await DeployAsync(1, "4", "web: sleep 1000", "--timeout", "10s"));
         Assert.Contains("choose another --name", await DeployAsync(1, "5", Serve, "--name", "kubernetes"));
-        Assert.Contains("spec.rules[0].host", await DeployAsync(1, "6", Serve, "--host", "not a host"));
+        Assert.Contains("spec.hosts[0]", await DeployAsync(1, "6", Serve, "--host", "not a host"));
         Assert.Equal(before, await TemplatesAsync());
 
         Assert.Matches("Deleted .*shop-worker", await DeployAsync(0, "7", $"{Serve}\nrelease: cat index.html"));

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -11,6 +12,7 @@ using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Server.Migrations;
+using ControlPlane.Server.Migrations.Apps;
 
 namespace ControlPlane.Conformance.Operations;
 
@@ -205,6 +207,9 @@ public sealed partial class ReleaseDataTests
             await client.DeleteIfExistsAsync(lease, Token);
         }
 
+        // The leader would first wait for a renewal, as it does in read-contents.
+        var locks = await client.ListAsync(Lease.Resource, new(null, AppLabels.Lock), Token);
+        foreach (var held in locks.Items) await ReleaseResolver.RecoverAsync(client, held, Token);
         await Eventually.BecomesAsync(
             () => client.GetSettingsAsync(Token), settings => settings.MigrationCount == MigrationList.All.Length);
         var keys = await connection.FetchAsync(

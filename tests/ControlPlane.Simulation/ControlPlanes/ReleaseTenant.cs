@@ -4,12 +4,11 @@ using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Views;
-using ControlPlane.Apps.Locking;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>A client that releases an app, and is killed before or after the commit. It never unlocks.</summary>
+/// <summary>A client of 0.7 that releases an app, and is killed before or after the commit. It never unlocks.</summary>
 internal sealed class ReleaseTenant(IResourceClient api, TenantClient client, SeededRandom random)
 {
     public const string App = "site";
@@ -46,7 +45,7 @@ internal sealed class ReleaseTenant(IResourceClient api, TenantClient client, Se
     private async Task ReleaseAsync()
     {
         var lease = await client.CreateAsync(Lease.Resource, $$"""
-            {'metadata':{'name':'{{LockName}}','labels':{ {{Labels}},'{{ReleaseLock.Label}}':'true'} } }
+            {'metadata':{'name':'{{LockName}}','labels':{ {{Labels}},'{{AppLabels.Lock}}':'true'} } }
             """);
         var stored = await api.GetAsync(client.KeyOf(Deployment.Resource, App), default);
 
@@ -57,7 +56,7 @@ internal sealed class ReleaseTenant(IResourceClient api, TenantClient client, Se
         var changed = stored.ToDocument().DeepClone().AsObject();
         var template = changed.ObjectOrNew("spec").ObjectOrNew("template");
         template.Metadata()["annotations"] = new JsonObject { [Annotation] = release };
-        new ReleaseLock(api, lease).WithUndo(changed, stored.ToDocument(), release);
+        changed.Annotate(Revisions.ReleaseUndo, $"{lease.Uid},{release},{changed.Annotation(Revisions.Revision)},");
         await api.UpdateAsync(stored.Key, null, JsonBytes.Of(changed), WriteQuery.Default, default);
         if (random.NextBool(0.5)) return;
         await client.CreateAsync(

@@ -1,6 +1,5 @@
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.ApiServer.Clients;
-using ControlPlane.Apps.Locking;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
@@ -8,6 +7,7 @@ using ControlPlane.Controllers.Scheduler;
 using ControlPlane.Mesos.Sessions;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Hosting;
+using ControlPlane.Server.Migrations.Apps;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Simulation.ControlPlanes;

@@ -7,16 +7,13 @@ using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Apps.Following;
-using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli.Apps;
 using ControlPlane.Harness;
+using ControlPlane.Server.Migrations.Apps;
 using ControlPlane.Tests.ApiServer.Writes;
-using ControlPlane.Tests.Controllers;
 using ControlPlane.Tests.InMemory;
 using ControlPlane.Tests.Server.Migrations;
 
@@ -24,27 +21,16 @@ namespace ControlPlane.Tests.Apps;
 
 public sealed class AppDefaultsTests
 {
-    private readonly ControllerStage _stage = new(TimeProvider.System);
+    private readonly AppRig _app = new();
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    private TestApi Api => _stage.Api;
-
-    private AppReleaser Releaser
-    {
-        get
-        {
-            var client = new FaultInjectingClient(Api) { AfterWrite = _ => _stage.Run("wait 0") };
-            var silent = TerminalWriter.Null;
-            var store = new AppStore(client, "ns", "shop");
-            return new(new ReleaseContext(store, null!, "", silent, silent, TimeSpan.FromSeconds(20)));
-        }
-    }
+    private TestApi Api => _app.Api;
 
     [Fact]
     public async Task An_old_app_gets_the_defaults_at_its_next_release_and_a_rollback_keeps_them()
     {
-        LoadAppOf03();
+        await AdoptAppOf03Async();
         string[] signs =
         [
             "\"enableServiceLinks\":false", "\"seconds\":30", StopFirst.Annotation, StartupRequest.RestartAnnotation,
@@ -54,14 +40,14 @@ public sealed class AppDefaultsTests
 
         var release = await ReleaseAgainAsync();
         Assert.All(signs, sign => Assert.Contains(sign, Deployments()));
-        var worker = Api.Find(Releaser.Store.KeyOf(Deployment.Resource, "shop-store"))!;
+        var worker = Api.Find(_app.Store.KeyOf(Deployment.Resource, "shop-store"))!;
         Assert.Contains("\"PORT\"", worker.ToDocument().ToJsonString());
 
-        await Releaser.RollBackAsync(release.Number - 1, Stop);
+        await _app.RollBackAsync(release.Release!.Number - 1);
         Assert.All(signs, sign => Assert.Contains(sign, Deployments()));
 
         // A client of 0.7 reads these.
-        var stored = (await Releaser.Store.CurrentAsync(Stop)).ToJson();
+        var stored = (await _app.Store.CurrentAsync(Stop)).ToJson();
         Assert.Equal((false, false), (stored.Flag("adopted"), stored.Flag("legacyDefaults")));
         Assert.Equal("0.7", stored.Text("flags", "controlplane.dev/deploy-defaults"));
     }
@@ -69,9 +55,9 @@ public sealed class AppDefaultsTests
     [Fact]
     public async Task A_default_that_a_user_has_removed_since_stays_removed()
     {
-        LoadAppOf03();
+        await AdoptAppOf03Async();
         await ReleaseAgainAsync();
-        Api.Patch(Releaser.Store.KeyOf(Deployment.Resource, "shop-store"), TestPipeline.Parse(
+        Api.Patch(_app.Store.KeyOf(Deployment.Resource, "shop-store"), TestPipeline.Parse(
             $"metadata: {{annotations: {{{StopFirst.Annotation}: 'false'}}}}, "
             + "spec: {template: {spec: {enableServiceLinks: true}}}"));
         var before = Specs();
@@ -88,9 +74,9 @@ public sealed class AppDefaultsTests
     public async Task An_app_that_runs_as_root_stays_so_until_a_deploy_chooses_its_user_and_build()
     {
         var root = App("ns", "processes: {web: {replicas: 0}}") with { IsAdopted = true };
-        await Releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(root, [], "")), Stop);
-        var release = await AppChanges.ConfigureAsync(Releaser, [("A", "1")], Stop);
-        Assert.True(release!.Version.IsAdopted);
+        await _app.DeployAsync(root);
+        await _app.SetAsync(("A", "1"));
+        Assert.True((await _app.Store.CurrentAsync(Stop)).Version.IsAdopted);
         Assert.DoesNotContain("runAs", Deployments());
 
         Assert.Matches("(?s)`user: 0`.*`build: ", Rejection("hosts: [a.test]"));
@@ -128,7 +114,7 @@ public sealed class AppDefaultsTests
 
         var forger = new AppStore(Api, "ns", "forger");
         var valid = App("ns", "processes: {web: {volumes: {data: {path: /a, size: 7Gi}}}}") with { Name = "forger" };
-        var record = new AppRelease(1, valid, "", "").ToConfigMap(forger).ToJsonString().Replace("7Gi", "x");
+        var record = new AppRelease(1, valid, "", "").ToConfigMap().ToJsonString().Replace("7Gi", "x");
         await forger.CreateAsync(ConfigMap.Resource, JsonNode.Parse(record)!.AsObject(), Stop);
 
         // One team's policy does not keep the other team's volumes without backups.
@@ -183,10 +169,10 @@ public sealed class AppDefaultsTests
             + "nightly: {command: x, schedule: '30 2 * * *', timeZone: Europe/Paris}, "
             + "retried: {command: x, schedule: '@daily', retries: 1}}");
         var store = new AppStore(Api, @namespace, "shop");
-        await store.CreateAsync(ConfigMap.Resource, new AppRelease(1, app, "", "").ToConfigMap(store), Stop);
+        await store.CreateAsync(ConfigMap.Resource, new AppRelease(1, app, "", "").ToConfigMap(), Stop);
         foreach (var volume in AppVolume.AllOf(app))
         {
-            var claim = store.NewObject("v1", "PersistentVolumeClaim", volume.Claim);
+            var claim = store.NewObject(PersistentVolumeClaim.Resource, volume.Claim);
             claim["spec"] = TestPipeline.Parse("accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, "
                 + $"storageClassName: {(volume.Name == "nfs" ? "nfs" : "local")}");
             var annotations = claim.Metadata().ObjectOrNew("annotations");
@@ -205,7 +191,7 @@ public sealed class AppDefaultsTests
     }
 
     // The file has the objects that the binary of 0.3 created, scaled to zero.
-    private void LoadAppOf03()
+    private async Task AdoptAppOf03Async()
     {
         foreach (var item in JsonNode.Parse(Repository.Read("tests/ControlPlane.Tests/Apps/app-of-0.3.json")).Items())
         {
@@ -213,11 +199,12 @@ public sealed class AppDefaultsTests
             Api.Create(KindTable.Served.All.First(one => one.Kind.Kind == item.Text("kind")),
                 item.DeepClone().AsObject());
         }
+
+        _app.Pass();
+        await _app.AdoptAsync();
     }
 
-    private Task<AppRelease> ReleaseAgainAsync() => Releaser.ReleaseAsync(
-        async () => new ReleaseRequest((await Releaser.Store.CurrentAsync(Stop)).Version, [], "", Migrates: false),
-        Stop);
+    private Task<AppOperation> ReleaseAgainAsync() => _app.RequestAsync(new() { Action = AppAction.Configure });
 
     private string Deployments() =>
         string.Concat(Api.All(Deployment.Resource).Select(one => one.ToDocument().ToJsonString()));

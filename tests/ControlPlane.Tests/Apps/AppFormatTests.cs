@@ -1,19 +1,18 @@
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.DatabaseServers;
-using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.Ingresses;
+using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Following;
-using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Harness;
+using ControlPlane.Server.Migrations.Apps;
+using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.Controllers;
-using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Apps;
 
@@ -91,7 +90,7 @@ public abstract class AppFormatTests(string commit, bool hasShortDrain)
     {
         var stored = Stored("ConfigMap", @namespace, $"shop.v{number}");
         var release = ReleaseOf(@namespace, number) with { Time = "" };
-        var written = release.ToConfigMap(new AppStore(_stage.Api, @namespace, "shop"));
+        var written = release.ToConfigMap();
         Assert.Equal(stored.Text("data", "release.json"), written.Text("data", "release.json"));
         Assert.True(JsonNode.DeepEquals(stored.At("metadata", "labels"), written.At("metadata", "labels")));
     }
@@ -177,26 +176,15 @@ public abstract class AppFormatTests(string commit, bool hasShortDrain)
     }
 
     [Fact]
-    public void Every_record_is_understood_and_written_back_byte_for_byte()
+    public void Every_record_is_understood()
     {
         var undos = new List<UndoRecord>();
         var actions = new List<PendingAction>();
         foreach (var golden in _golden.Items("records"))
         {
             var stored = Annotated(golden.Text("key"), golden.Text("value"));
-            var written = new JsonObject();
-            if (UndoRecord.Read(stored) is { } undo)
-            {
-                undo.WriteTo(written);
-                undos.Add(undo with { LockUid = "" });
-            }
-            else if (PendingRecord.Read(stored) is { } pending)
-            {
-                pending.WriteTo(written);
-                actions.Add(pending.Action);
-            }
-
-            Assert.Equal(stored.ToJsonString(), written.ToJsonString());
+            if (UndoRecord.Read(stored) is { } undo) undos.Add(undo with { LockUid = "" });
+            else actions.Add(PendingRecord.Read(stored)!.Action);
         }
 
         Assert.Contains(new UndoRecord("", "shop.v2", "1", 2), undos);
@@ -207,55 +195,6 @@ public abstract class AppFormatTests(string commit, bool hasShortDrain)
             actions.Where(action => action is not SelectRules).Distinct().OrderBy(action => action.Name));
     }
 
-    [Fact]
-    public async Task The_same_releases_write_the_same_records()
-    {
-        var written = new SortedSet<string>(StringComparer.Ordinal);
-        var client = new FaultInjectingClient(_stage.Api) { AfterWrite = Collect };
-        var store = new AppStore(client, "ns", "shop");
-        var silent = TerminalWriter.Null;
-        var releaser = new AppReleaser(new ReleaseContext(store, null!, "", silent, silent, TimeSpan.FromSeconds(20)));
-
-        await ReleaseAsync(1);
-        var worker = store.KeyOf(Deployment.Resource, "shop-worker");
-        await store.WriteAsync(worker, stored => AppVersion.Scale(stored, worker.Name, 2), Stop);
-        await ReleaseAsync(2);
-
-        // The recorded release also scaled the removed worker to zero, and so wrote an undo record on it.
-        var expected = _golden.Items("records")
-            .Select(one => Describe(one.Text("kind"), one.Text("name"), one.Text("value")))
-            .Where(record => record != "Deployment/shop-worker: shop.v2,1,2");
-        Assert.Equal(expected.Order(StringComparer.Ordinal), written);
-
-        // No pod runs here, so one variable replaces the databases and their URLs.
-        Task ReleaseAsync(int number)
-        {
-            var stored = ReleaseOf("default", number).Version;
-            var settings = stored.Settings.WithDatabases([]);
-            var app = stored with { Namespace = "ns", Settings = settings, Hosts = settings.Hosts, IsHeadless = true };
-            var request = new ReleaseRequest(app, new() { ["URL"] = "eA==" }, "");
-            return releaser.ReleaseAsync(() => Task.FromResult(request), Stop);
-        }
-
-        void Collect(ResourceKey key)
-        {
-            if (key.Resource == Deployment.Resource) _stage.Run("wait 0");
-
-            // write-apps does not watch these.
-            if (key.Resource.Plural == "cronjobs") return;
-            var annotations = _stage.Api.Find(key)?.ToDocument().Object("metadata", "annotations");
-            foreach (var name in (string[])[UndoRecord.Annotation, PendingRecord.Annotation])
-            {
-                if (annotations.TextOrNull(name) is not { } record) continue;
-                written.Add(Describe(key.Resource.Kind.Kind, key.Name, record));
-            }
-        }
-
-        // The lock's UID and the suffix of a config Secret are random.
-        static string Describe(string kind, string name, string record) =>
-            $"{kind}/{Regex.Replace(name, "-[0-9a-f]{8}$", "")}: {record.Split(',', 2)[1]}";
-    }
-
     [Theory]
     [InlineData("later,1")]
     [InlineData("rules,1,0")]
@@ -263,14 +202,14 @@ public abstract class AppFormatTests(string commit, bool hasShortDrain)
     public async Task An_action_that_is_unknown_or_does_not_fit_is_removed_without_effect(string action)
     {
         var store = new AppStore(_stage.Api, "ns", "shop");
-        var silent = TerminalWriter.Null;
-        var held = await new AppReleaser(new ReleaseContext(store, null!, "", silent, silent, TimeSpan.FromSeconds(20)))
-            .LockAsync(Stop);
+        var held = _stage.Api.Create(Lease.Resource,
+            TestPipeline.Parse($"metadata: {{name: shop.release, labels: {{{AppLabels.App}: shop}}}}"));
         var app = ReleaseOf("default", 1).Version with { Namespace = "ns", Hosts = ["a.test", "b.test"] };
-        var ingress = held.WithPending(app.IngressOf(null), "shop.v1", new PendingAction(action));
+        var ingress = app.IngressOf(null);
+        ingress.Annotate(PendingRecord.Annotation, $"{held.Uid},shop.v1,{action}");
         var key = (await store.CreateAsync(IngressView.Resource, ingress, Stop)).Key;
 
-        await held.ResolveAsync(Stop);
+        await ReleaseResolver.RecoverAsync(_stage.Api, held, Stop);
 
         var resolved = _stage.Api.Find(key)!.ToDocument();
         Assert.Null(PendingRecord.Read(resolved));

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Cli.Apps.Operations;
 
 namespace ControlPlane.Tests.Apps;
 

@@ -1,17 +1,12 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Kinds.ConfigMaps;
-using ControlPlane.Api.Kinds.CronJobs;
-using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli.Apps;
+using ControlPlane.Cli.Apps.Operations;
 using ControlPlane.Databases.Engines;
-using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Apps;
@@ -101,30 +96,6 @@ public sealed class AppServicesTests : IDisposable
         Assert.Contains("`hosts: [a.test, b.test]`", error.Message);
     }
 
-    [Fact]
-    public async Task An_existing_variable_stops_the_deploy()
-    {
-        var config = new JsonObject { ["DATABASE_URL"] = "eA==" };
-        var error = await Assert.ThrowsAsync<UserException>(
-            () => DatabaseProvisioner.ValidateAsync(Store, App(Postgres), config, Stop));
-        Assert.Contains("has another DATABASE_URL", error.Message);
-        await DatabaseProvisioner.ValidateAsync(
-            Store, App("databases: {postgres: {version: 17, variable: NEW_URL}}"), config, Stop);
-    }
-
-    [Theory]
-    [InlineData("shop-postgres", "version: 17", "a manifest has the settings")]
-    [InlineData("orders-postgres", "server: orders-postgres", "add {app: shop} to its spec.clients")]
-    [InlineData("orders-postgres", "server: other-postgres", "has no databaseserver/other-postgres")]
-    public async Task A_deploy_does_not_take_the_database_of_a_manifest(string name, string entry, string message)
-    {
-        _api.Create(DatabaseServer.Resource, TestPipeline.Parse(
-            $"metadata: {{name: {name}, namespace: default}}, spec: {{engine: postgres, version: 17}}"));
-        var error = await Assert.ThrowsAsync<UserException>(
-            () => DatabaseProvisioner.ValidateAsync(Store, App($"databases: {{postgres: {{{entry}}}}}"), [], Stop));
-        Assert.Contains(message, error.Message);
-    }
-
     [Theory]
     [InlineData("", Postgres, 1)]
     [InlineData(Postgres, "", 0)]
@@ -191,25 +162,6 @@ public sealed class AppServicesTests : IDisposable
         Assert.Equal("1Gi", container.Text("resources", "limits", "memory"));
     }
 
-    [Fact]
-    public async Task A_schedule_follows_the_release_and_stays_suspended()
-    {
-        var app = App("schedules: {clean: {schedule: '@daily', command: tidy}}\nprocesses: {clean: {memory: 1Gi}}");
-        await CommitAsync(app);
-        await ScheduleWriter.SyncAsync(Store, app, TerminalWriter.Null, Stop);
-        await ScheduleWriter.SuspendAsync(Store, app, "clean", isSuspended: true, TerminalWriter.Null, Stop);
-
-        await ScheduleWriter.SyncAsync(Store, app with { Image = "next" }, TerminalWriter.Null, Stop);
-        var spec = Assert.Single(_api.All(CronJob.Resource)).ToDocument()["spec"];
-        var container = spec.Items("jobTemplate", "spec", "template", "spec", "containers").Single();
-        Assert.True(spec.Flag("suspend"));
-        Assert.Equal("next", container.Text("image"));
-        Assert.Equal("1Gi", container.Text("resources", "limits", "memory"));
-
-        await ScheduleWriter.SyncAsync(Store, App(""), TerminalWriter.Null, Stop);
-        Assert.Empty(_api.All(CronJob.Resource));
-    }
-
     [Theory]
     [InlineData("", "is empty")]
     [InlineData("SET row_security = off;\nDROP DATABASE app;\n", "without --create")]
@@ -226,11 +178,7 @@ public sealed class AppServicesTests : IDisposable
         Assert.Contains(message, error.Message);
     }
 
-    private async Task CommitAsync(AppVersion app, int number = 1)
-    {
-        var store = Store with { Name = app.Name };
-        await store.CreateAsync(ConfigMap.Resource, new AppRelease(number, app, "", "").ToConfigMap(store), Stop);
-    }
+    private Task CommitAsync(AppVersion app, int number = 1) => AppRig.RecordAsync(_api, new(number, app, "", ""));
 
     private AppVersion App(string yaml)
     {

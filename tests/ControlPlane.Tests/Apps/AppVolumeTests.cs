@@ -6,20 +6,19 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Apps.Following;
-using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Rollouts;
+using ControlPlane.Apps.Requests;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Cli.Apps.Operations;
+using ControlPlane.Cli.Runtime;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Tests.Controllers;
 using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Apps;
 
 /// <summary>No pod runs here, and the test plays the leader that ends a backup.</summary>
-public sealed class AppVolumeTests : IDisposable
+public sealed class AppVolumeTests
 {
     private const string Stored = "{phase: Succeeded, conditions: [{type: Complete, status: 'True', reason: Stored}]}";
 
@@ -27,17 +26,12 @@ public sealed class AppVolumeTests : IDisposable
 
     private static readonly ResourceKey Claim = new(PersistentVolumeClaim.Resource, "ns", "shop.volume-data");
 
-    private readonly ControllerStage _stage = new(TimeProvider.System);
-    private readonly StringWriter _output = new();
-    private readonly FaultInjectingClient _client;
-    private readonly ReleaseContext _context;
+    private readonly AppRig _app = new();
     private string _backupStatus = Stored;
 
     public AppVolumeTests()
     {
-        _client = new(Api) { AfterWrite = React };
-        var writer = new TerminalWriter(_output);
-        _context = new(new AppStore(_client, "ns", "shop"), null!, "dana", writer, writer, TimeSpan.FromSeconds(20));
+        _app.AfterUserWrite = _ => EndBackups();
         if (Api.Find<StorageClass>(null, "local") is not null) return;
         Api.Create(StorageClass.Resource, Yaml($$"""
             metadata: {name: local, annotations: {{{StorageClass.DefaultAnnotation}}: "true"} }
@@ -49,12 +43,10 @@ public sealed class AppVolumeTests : IDisposable
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    private TestApi Api => _stage.Api;
+    private TestApi Api => _app.Api;
 
     private string? Schedule =>
         Api.Find(Claim)!.ToDocument().TextOrNull("metadata", "annotations", LocalVolumeAnnotations.BackupSchedule);
-
-    public void Dispose() => _output.Dispose();
 
     [Fact]
     public async Task A_volume_is_backed_up_by_default_and_follows_its_setting()
@@ -67,7 +59,7 @@ public sealed class AppVolumeTests : IDisposable
         Assert.Equal("0 3 * * *", Schedule);
         await ReleaseAsync(", backup: false");
         Assert.Null(Schedule);
-        Assert.DoesNotContain("warning", $"{_output}");
+        Assert.DoesNotContain("warning", $"{_app.Output}");
     }
 
     [Fact]
@@ -88,13 +80,13 @@ public sealed class AppVolumeTests : IDisposable
             + "conditions: [{type: Complete, status: 'False', reason: NoStorage}]}";
         await ReleaseAsync("");
         Bind();
-        _client.Reject = (_, key) => isAllowed || key.Resource != VolumeBackup.Resource ? null
+        _app.User.Reject = (_, key) => isAllowed || key.Resource != VolumeBackup.Resource ? null
             : ApiErrors.Forbidden(key.Resource, key.Name, "no role");
 
         await ReleaseAsync("");
-        Assert.Matches($"Released v2\nwarning: the volume data is not backed up: .*{reason}", $"{_output}");
+        Assert.Matches($"Released v2\nwarning: the volume data is not backed up: .*{reason}", $"{_app.Output}");
         Assert.True(await IsDestroyedAsync());
-        Assert.Equal(!isAllowed, $"{_output}".Contains("deleted without a last backup"));
+        Assert.Equal(!isAllowed, $"{_app.Output}".Contains("deleted without a last backup"));
     }
 
     [Theory]
@@ -108,11 +100,11 @@ public sealed class AppVolumeTests : IDisposable
         await ReleaseAsync("");
         Bind();
         await ReleaseAsync("");
-        Assert.Contains("volume data: backed up", $"{_output}");
+        Assert.Contains("volume data: backed up", $"{_app.Output}");
 
         _backupStatus = status;
         Assert.Equal(isGone, await IsDestroyedAsync());
-        Assert.Contains(line, $"{_output}");
+        Assert.Contains(line, $"{_app.Output}");
     }
 
     [Fact]
@@ -123,7 +115,7 @@ public sealed class AppVolumeTests : IDisposable
         Bind();
 
         Assert.False(await IsDestroyedAsync());
-        Assert.Contains("stays, because its last backup did not work (no space)", $"{_output}");
+        Assert.Contains("stays, because its last backup did not work (no space)", $"{_app.Output}");
     }
 
     [Fact]
@@ -135,7 +127,7 @@ public sealed class AppVolumeTests : IDisposable
         await ReleaseAsync("");
         await ReleaseAsync(", size: 2Gi");
         Assert.Equal("5Gi", Api.Find(Claim)!.ToDocument().Text("spec", "resources", "requests", "storage"));
-        Assert.Contains("does not get 2Gi: it has 5Gi, and a claim cannot shrink", $"{_output}");
+        Assert.Contains("does not get 2Gi: it has 5Gi, and a claim cannot shrink", $"{_app.Output}");
     }
 
     [Fact]
@@ -143,7 +135,7 @@ public sealed class AppVolumeTests : IDisposable
     {
         CreateClaim(Claim.Name, "ReadWriteOnce", "local");
         await ReleaseAsync("");
-        Assert.Equal(Claim, Assert.Single(await _context.Store.ListAsync(Claim.Resource, Stop)).Key);
+        Assert.Equal(Claim, Assert.Single(await _app.Store.ListAsync(Claim.Resource, Stop)).Key);
     }
 
     [Fact]
@@ -168,8 +160,7 @@ public sealed class AppVolumeTests : IDisposable
     public async Task Each_single_database_is_named()
     {
         var app = App("databases: {postgres: {version: 17, replicas: 3}, redis: {version: 8}}");
-        var release = new AppRelease(1, app, "", "").ToConfigMap(_context.Store);
-        await _context.Store.CreateAsync(ConfigMap.Resource, release, Stop);
+        await AppRig.RecordAsync(Api, new(1, app, "", ""));
         Assert.Equal("Survives a host: no, because redis is a single instance", await SurvivalAsync());
     }
 
@@ -177,8 +168,7 @@ public sealed class AppVolumeTests : IDisposable
     public async Task A_worker_on_one_node_is_named()
     {
         var app = App("{}") with { Processes = new Dictionary<string, string> { ["worker"] = "work" } };
-        var release = new AppRelease(1, app, "", "").ToConfigMap(_context.Store);
-        await _context.Store.CreateAsync(ConfigMap.Resource, release, Stop);
+        await AppRig.RecordAsync(Api, new(1, app, "", ""));
         Api.Create(Pod.Resource, Yaml("""
             metadata: {name: w, namespace: ns, labels: {controlplane.dev/app: shop, controlplane.dev/process: worker}}
             spec: {nodeName: n1, containers: [{name: worker, image: i}]}
@@ -225,10 +215,10 @@ public sealed class AppVolumeTests : IDisposable
     [Fact]
     public async Task Destroy_spares_a_claim_that_another_app_mounts_without_a_deployment()
     {
-        var other = _context.Store with { Name = "blog" };
+        var other = _app.Store with { Name = "blog" };
         var app = App("processes: {run: {volumes: {data: {path: /d, claim: shop.volume-data}}}}");
         var release = new AppRelease(1, app with { Name = "blog" }, "", "dana");
-        await other.CreateAsync(ConfigMap.Resource, release.ToConfigMap(other), Stop);
+        await other.CreateAsync(ConfigMap.Resource, release.ToConfigMap(), Stop);
         Assert.False(await IsDestroyedAsync());
     }
 
@@ -241,22 +231,23 @@ public sealed class AppVolumeTests : IDisposable
             IsHeadless = true,
         };
 
-    private Task<AppRelease> ReleaseAsync(string fields)
+    private async Task ReleaseAsync(string fields)
     {
         var app = App($"processes: {{web: {{replicas: 0, volumes: {{data: {{path: /data{fields}}}}}}}}}");
-        var request = new ReleaseRequest(app, [], "");
-        return new AppReleaser(_context).ReleaseAsync(() => Task.FromResult(request), Stop);
+        await _app.DeployAsync(app);
+        await BackupRequests.CheckAllAsync(_app.Store, app, new(_app.Output), new(_app.Output), Stop);
     }
 
     private async Task<bool> IsDestroyedAsync()
     {
-        var destruction = new VolumeDestruction(_context, await new AppReleaser(_context).LockAsync(Stop));
+        var terminal = new Terminal(_app.Output, _app.Output, TextReader.Null);
+        var destruction = new VolumeDestruction(new(null!, _app.Store, terminal, TimeSpan.FromSeconds(20)));
         List<ResourceKey> doomed = [Claim];
         await destruction.SelectAsync(doomed, Stop);
         return doomed.Count > 0 && await destruction.TryBackUpAsync(Claim, Stop);
     }
 
-    private async Task<string> SurvivalAsync() => (await HostSurvival.ReadAsync(_context.Store, Stop))!.Line;
+    private async Task<string> SurvivalAsync() => (await HostSurvival.ReadAsync(_app.Store, Stop))!.Line;
 
     private void CreateClaim(string name, string mode, string className) => Api.Create(Claim.Resource, Yaml($$"""
         metadata: {name: {{name}}, namespace: ns}
@@ -265,17 +256,21 @@ public sealed class AppVolumeTests : IDisposable
 
     private void Bind()
     {
-        _client.AfterWrite = key =>
+        _app.AfterUserWrite = _ =>
         {
-            React(key);
+            EndBackups();
             Api.Patch(Claim, Yaml("status: {phase: Bound}"), "status");
         };
-        _client.AfterWrite(Claim);
+        _app.AfterUserWrite(Claim);
+        _app.AfterStep = () =>
+        {
+            _app.AfterUserWrite(Claim);
+            return true;
+        };
     }
 
-    private void React(ResourceKey key)
+    private void EndBackups()
     {
-        if (key.Resource == Deployment.Resource) _stage.Run("wait 0");
         foreach (var backup in Api.All(VolumeBackup.Resource).Where(one => one.As<VolumeBackup>().Status.Phase is null))
         {
             var status = Yaml(_backupStatus);

@@ -1,47 +1,38 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.DatabaseServers;
+using ControlPlane.Api.Kinds.Deployments;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Apps.Databases;
-using ControlPlane.Apps.Following;
-using ControlPlane.Apps.Operations;
 using ControlPlane.Apps.Releases;
-using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Versions;
+using ControlPlane.Cli.Apps.Operations;
 using ControlPlane.Tests.ApiServer.Writes;
 using ControlPlane.Tests.Databases;
-using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Apps;
 
-/// <summary>Releases an app without processes, whose database the real controller runs.</summary>
+/// <summary>Releases an app without pods, whose database the real controller runs.</summary>
 public sealed class DatabaseReleaseTests
 {
     private readonly DatabaseRig _rig = new(apiTime: TimeProvider.System);
-    private readonly StringWriter _output = new();
-    private readonly FaultInjectingClient _client;
+    private readonly AppRig _app;
 
-    public DatabaseReleaseTests() => _client = new(_rig.Api)
+    public DatabaseReleaseTests() => _app = new(_rig.Api, _rig.Time, () =>
     {
-        AfterWrite = key =>
+        _rig.SettleAsync().GetAwaiter().GetResult();
+        foreach (var deployment in _rig.Api.All<Deployment>())
         {
-            if (key.Resource == DatabaseServer.Resource) _rig.SettleAsync().GetAwaiter().GetResult();
-        },
-    };
+            var status = TestPipeline.Parse($"status: {{observedGeneration: {deployment.Metadata.Generation}}}");
+            _rig.Api.Patch(deployment.ToKey(), status, "status");
+        }
+    });
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
-    private AppStore Store => new(_client, "ns", "shop");
+    private AppStore Store => _app.Store;
 
     private DatabaseServerSpec Spec => _rig.Server!.Spec;
-
-    private AppReleaser Releaser
-    {
-        get
-        {
-            var writer = new TerminalWriter(_output);
-            return new(new ReleaseContext(Store, null!, "dana", writer, writer, TimeSpan.FromSeconds(20)));
-        }
-    }
 
     [Theory]
     [InlineData("deploy")]
@@ -52,25 +43,25 @@ public sealed class DatabaseReleaseTests
     public async Task Standbys_and_settings_of_the_object_outlast(string operation)
     {
         await DeployAsync("one", "size: 1Gi");
-        await AppChanges.ConfigureAsync(Releaser, [("A", "1")], Stop);
+        await _app.SetAsync(("A", "1"));
         await PatchAsync("replicas: 3, memory: 512Mi, size: 2Gi, parameters: {max_connections: '200'}");
         var before = Workloads();
         Assert.Equal(3, before.Count);
 
         await (operation switch
         {
-            "deploy" => DeployAsync("two", "size: 1Gi"),
-            "config set" => AppChanges.ConfigureAsync(Releaser, [("LOG_LEVEL", "debug")], Stop),
-            "config unset" => AppChanges.ConfigureAsync(Releaser, [("A", null)], Stop),
-            "restart" => Releaser.RestartAsync([], Stop),
-            _ => Releaser.RollBackAsync(1, Stop),
+            "deploy" => (Task)DeployAsync("two", "size: 1Gi"),
+            "config set" => _app.SetAsync(("LOG_LEVEL", "debug")),
+            "config unset" => _app.SetAsync(("A", null)),
+            "restart" => _app.RequestAsync(new() { Action = AppAction.Restart }),
+            _ => _app.RollBackAsync(1),
         });
 
         Assert.Equal((3, "512Mi", "2Gi"), (Spec.Replicas, Spec.Memory, Spec.Size));
         Assert.Equal("200", Spec.Parameters!["max_connections"]);
         Assert.Equal(before, Workloads());
         Assert.Equal(3, _rig.Claims.Split(' ').Length);
-        Assert.DoesNotContain("cannot shrink", _output.ToString());
+        Assert.DoesNotContain("cannot shrink", $"{_app.Output}");
         Assert.Empty((await HostSurvival.ReadAsync(Store, Stop))!.Obstacles);
         _rig.AssertWritable();
     }
@@ -91,22 +82,15 @@ public sealed class DatabaseReleaseTests
     [Theory]
     [InlineData("", "512Mi")]
     [InlineData("memory: 2Gi", "2Gi")]
-    public async Task The_release_after_a_failed_one_restores_what_that_has_replaced(string edit, string memory)
+    public async Task The_deploy_after_a_failed_one_restores_what_that_has_replaced(string edit, string memory)
     {
         await DeployAsync("one", "size: 1Gi");
         await PatchAsync("memory: 512Mi");
-        _client.Reject = (_, key) =>
-            key.Name == "shop.v2" ? ApiErrors.Forbidden(key.Resource, key.Name, "rejected") : null;
-        for (var attempt = 0; attempt < 2; attempt++)
-        {
-            await Assert.ThrowsAsync<UserException>(() => DeployAsync("two", "size: 1Gi, memory: 1024Mi, cpu: 0.5"));
-        }
-
+        for (var attempt = 0; attempt < 2; attempt++) await FailAsync("two", "size: 1Gi, memory: 1024Mi, cpu: 0.5");
         Assert.NotNull(Spec.Cpu);
-        _client.Reject = (_, _) => null;
         await PatchAsync(edit);
 
-        await AppChanges.ConfigureAsync(Releaser, [("A", "1")], Stop);
+        await DeployAsync("three", "size: 1Gi");
 
         Assert.Equal((memory, null), (Spec.Memory, Spec.Cpu));
     }
@@ -120,8 +104,8 @@ public sealed class DatabaseReleaseTests
         var before = Workloads();
         Assert.Equal(3, before.Count);
 
-        await AppChanges.ConfigureAsync(Releaser, [("A", "1")], Stop);
-        await AppChanges.ConfigureAsync(Releaser, [("A", "2")], Stop);
+        await _app.SetAsync(("A", "1"));
+        await _app.SetAsync(("A", "2"));
         Assert.Equal(before, Workloads());
 
         await DeployAsync("two", "size: 1Gi");
@@ -133,7 +117,7 @@ public sealed class DatabaseReleaseTests
     {
         await DeployAsync("one", "size: 1Gi");
         await DeployAsync("two", "size: 1Gi, memory: 1Gi");
-        await AppChanges.ConfigureAsync(Releaser, [("A", "1")], Stop);
+        await _app.SetAsync(("A", "1"));
         Assert.Equal("1Gi", Spec.Memory);
         await DeployAsync("three", "size: 1Gi");
         Assert.Null(Spec.Memory);
@@ -146,26 +130,81 @@ public sealed class DatabaseReleaseTests
         await PatchAsync("replicas: 3, superuser: true");
         Assert.NotNull(_rig.Status.SettingsFailure);
 
-        await AppChanges.ConfigureAsync(Releaser, [("A", "1")], Stop);
+        await DeployAsync("two", "size: 1Gi");
 
         Assert.Equal(3, Spec.Replicas);
-        Assert.Contains("correct them: kubectl edit databaseserver shop-postgres -n ns", _output.ToString());
+        Assert.Contains("correct them: kubectl edit databaseserver shop-postgres -n ns", $"{_app.Output}");
     }
 
     [Fact]
-    public async Task A_role_that_may_not_update_the_object_changes_no_database()
+    public async Task A_rotation_releases_the_last_good_version_although_the_leader_stops_after_every_write()
     {
         await DeployAsync("one", "size: 1Gi");
+        var before = (await Store.ConfigAsync(null, Stop)).Text("DATABASE_URL");
+        await FailAsync("two", "size: 1Gi");
+        var seen = new HashSet<(ResourceKey, string?, bool)>();
+        _app.Controller.AfterWrite = key =>
+        {
+            if (seen.Add((key, _app.Status.Operation?.Stage, _rig.Api.Find(key) is null))) throw new IOException();
+        };
+
+        await PatchAsync($"request: {{action: Rotate, token: {_rig.Status.RequestToken}}}");
+        _app.Settle();
+        _app.Settle();
+
+        var current = await Store.CurrentAsync(Stop);
+        var url = (await Store.ConfigAsync(current.Version.ConfigSecret, Stop)).Text("DATABASE_URL");
+        Assert.Equal((2, "one"), (current.Number, current.Version.Image));
+        Assert.NotEqual(before, url);
+        Assert.Equal(url, (await Store.ConfigAsync(null, Stop)).Text("DATABASE_URL"));
+    }
+
+    [Fact]
+    public async Task An_App_that_is_applied_again_keeps_the_standbys_that_a_person_has_added()
+    {
+        await DeployAsync("one", "replicas: 1, memory: 512Mi");
         await PatchAsync("replicas: 3");
-        var before = Workloads();
-        _client.Reject = (_, key) =>
-            key.Resource == DatabaseServer.Resource ? ApiErrors.Forbidden(key.Resource, key.Name, "no") : null;
+        _rig.Api.Delete(AppRig.Key);
+        _app.Settle();
 
-        await DeployAsync("two", "size: 1Gi");
-        var error = await Assert.ThrowsAsync<UserException>(() => DeployAsync("three", "size: 1Gi, memory: 1Gi"));
+        await DeployAsync("one", "replicas: 1, memory: 1Gi");
 
-        Assert.Contains("needs the permission to update databaseserver/shop-postgres", error.Message);
-        Assert.Equal(before, Workloads());
+        Assert.Equal((3, "1Gi"), (Spec.Replicas, Spec.Memory));
+    }
+
+    [Fact]
+    public async Task A_rotation_is_released_although_a_deploy_comes_first_and_fails()
+    {
+        await DeployAsync("one", "size: 1Gi");
+        await PatchAsync($"request: {{action: Rotate, token: {_rig.Status.RequestToken}}}");
+        await FailAsync("two", "size: 1Gi");
+        Assert.Equal(1, _app.Status.Release);
+
+        _rig.Time.Advance(TimeSpan.FromMinutes(5));
+        _app.Settle();
+
+        Assert.Equal("Rotate the password of postgres", (await Store.CurrentAsync(Stop)).Description);
+    }
+
+    [Fact]
+    public async Task An_existing_variable_stops_the_deploy()
+    {
+        await _app.SetAsync(("DATABASE_URL", "x"));
+        var error = await Assert.ThrowsAsync<UserException>(() => DeployAsync("one", "size: 1Gi"));
+        Assert.Contains("has another DATABASE_URL", error.Message);
+        await DeployAsync("one", "variable: NEW_URL");
+    }
+
+    [Theory]
+    [InlineData("shop-postgres", "size: 1Gi", "a manifest has the settings")]
+    [InlineData("orders-postgres", "server: orders-postgres", "add {app: shop} to its spec.clients")]
+    [InlineData("orders-postgres", "server: other-postgres", "has no databaseserver/other-postgres")]
+    public async Task A_deploy_does_not_take_the_database_of_a_manifest(string name, string entry, string message)
+    {
+        _rig.Api.Create(DatabaseServer.Resource,
+            TestPipeline.Parse($"metadata: {{name: {name}}}, spec: {{engine: postgres, version: 17}}"));
+        var error = await Assert.ThrowsAsync<UserException>(() => DeployAsync("one", entry));
+        Assert.Contains(message, error.Message);
     }
 
     [Fact]
@@ -179,7 +218,7 @@ public sealed class DatabaseReleaseTests
         var config = await Store.ConfigAsync(null, Stop);
 
         var promoted = DatabaseCarryOver.ForPromotion(source, source, current, config, TerminalWriter.Null);
-        await Releaser.ReleaseAsync(() => Task.FromResult(new ReleaseRequest(promoted, config, "")), Stop);
+        await _app.DeployAsync(promoted);
 
         Assert.Equal(("1Gi", "2", "8MB"), (Spec.Memory, Spec.Cpu, Spec.Parameters!["work_mem"]));
         Assert.Equal("citext pg_stat_statements", string.Join(' ', Spec.Extensions));
@@ -202,11 +241,21 @@ public sealed class DatabaseReleaseTests
     {
         var entry = TestPipeline.Parse($"version: 17, superuser: false, backup: false, {fields}");
         var settings = new JsonObject { ["databases"] = new JsonObject { ["postgres"] = entry } };
-        return new("shop", "ns", image, new Dictionary<string, string>(), 8080) { Settings = new(settings) };
+        settings["processes"] = TestPipeline.Parse("worker: {replicas: 0}");
+        var processes = new Dictionary<string, string> { ["worker"] = "work" };
+        return new("shop", "ns", image, processes, 8080) { Settings = new(settings) };
     }
 
-    private Task DeployAsync(string image, string fields) => Releaser.ReleaseAsync(
-        async () => new ReleaseRequest(VersionOf(image, fields), await Store.ConfigAsync(null, Stop), ""), Stop);
+    private Task<AppOperation> DeployAsync(string image, string fields) => _app.DeployAsync(VersionOf(image, fields));
+
+    // It fails after its database has changed.
+    private async Task FailAsync(string image, string fields)
+    {
+        _app.Controller.Reject = (_, key) => key.Name == "shop.v2" && _app.Status.Operation?.Stage != AppStage.Checking
+            ? ApiErrors.Forbidden(key.Resource, key.Name, "rejected") : null;
+        await Assert.ThrowsAsync<UserException>(() => DeployAsync(image, fields));
+        _app.Controller.Reject = (_, _) => null;
+    }
 
     private Task PatchAsync(string fields)
     {

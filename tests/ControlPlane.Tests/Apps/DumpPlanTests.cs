@@ -1,5 +1,5 @@
 using System.Text;
-using ControlPlane.Apps.Databases;
+using ControlPlane.Cli.Apps.Operations;
 
 namespace ControlPlane.Tests.Apps;
 

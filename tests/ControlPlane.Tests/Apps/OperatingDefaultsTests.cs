@@ -6,7 +6,6 @@ using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
-using ControlPlane.Apps.Rollouts;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Builds.Building;

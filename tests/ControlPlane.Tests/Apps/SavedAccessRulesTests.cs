@@ -22,7 +22,9 @@ public sealed class SavedAccessRulesTests
         Assert.Empty(await store.ListAsync(Secret.Resource, Stop));
 
         var saved = await SavedAccessRules.ReadAsync(store, Stop);
-        var ingress = await saved.ApplyAsync(store, app.IngressOf(null), Stop);
+        var passwords = SavedAccessRules.PasswordSecretWith("shop", null, saved.Passwords!);
+        await store.CreateAsync(Secret.Resource, passwords, Stop);
+        var ingress = saved.AddTo(app.IngressOf(null));
         Assert.True(IngressPolicy.Of(ingress.Deserialize(IngressView.TypeInfo)!) is { BasicAuth: { }, Allowlist: [_] });
 
         // Admission would require a running ingress.
@@ -49,7 +51,7 @@ public sealed class SavedAccessRulesTests
         Assert.True(await SavedAccessRules.SaveCurrentAsync(store, Stop));
 
         var saved = await SavedAccessRules.ReadAsync(store, Stop);
-        var next = await saved.ApplyAsync(store, app.IngressOf(null), Stop);
+        var next = saved.AddTo(app.IngressOf(null));
         Assert.Equal(value, next.Text("metadata", "annotations", key));
     }
 }

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Kinds.VolumeCopies;
-using ControlPlane.Apps.Operations;
 using ControlPlane.Backups.Volumes;
+using ControlPlane.Cli.Apps.Operations;
 
 namespace ControlPlane.Tests.Backups;
 

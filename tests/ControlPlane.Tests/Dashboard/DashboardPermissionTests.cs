@@ -19,6 +19,7 @@ using ControlPlane.Server.Hosting;
 using ControlPlane.Server.Security;
 using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.ApiServer.Authorization;
+using ControlPlane.Tests.Apps;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Logging;
@@ -140,13 +141,14 @@ public sealed partial class DashboardPermissionTests(ServerFixture server)
         Assert.Equal("/", await browser.GetStringAsync("/home"));
         Assert.Equal(HttpStatusCode.Forbidden, (await browser.GetAsync($"/log?at=/apps/{other}/theirs")).StatusCode);
 
-        Task<ResourceObject> ReleaseAsync(string place, string app, int number, string? text = null)
+        async Task<ResourceObject> ReleaseAsync(string place, string app, int number, string? text = null)
         {
             var store = new AppStore(server.Host.Client, place, app);
             var version = new AppVersion(app, place, "image", new Dictionary<string, string>(), 80);
-            var document = new AppRelease(number, version, $"Deploy {number}", "ann").ToConfigMap(store);
+            var document = new AppRelease(number, version, $"Deploy {number}", "ann").ToConfigMap();
             if (text is not null) document["data"]!["release.json"] = text;
-            return store.CreateAsync(ConfigMap.Resource, document, default);
+            return text is null ? await AppRig.RecordAsync(store, document)
+                : await store.CreateAsync(ConfigMap.Resource, document, default);
         }
     }
 

@@ -399,7 +399,7 @@ public sealed class DashboardTests
 
         public IResourceClient Client => client;
 
-        public IAppAccess Apps => new DashboardApps(this, "admin", null!, null!);
+        public IAppAccess Apps => new DashboardApps(this, null!);
 
         public INodeDrain Drain => throw new NotSupportedException();
 

@@ -8,7 +8,7 @@ using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.VolumeCopies;
 using ControlPlane.Api.Views;
 using ControlPlane.Applying;
-using ControlPlane.Apps.Rollouts;
+using ControlPlane.Apps.Databases;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Tests.ApiServer.Writes;
 
@@ -297,7 +297,7 @@ public sealed class DatabaseChangeTests
 
         Assert.Equal(isRestarted ? 2 : 1, GenerationOf(web));
         Assert.Equal(1, GenerationOf(other));
-        Assert.False(RotationController.MayRelease(rig.Server!, rig.Time.GetUtcNow()));
+        Assert.Null(Rotations.RequestFor("shop", rig.Server!, rig.Time.GetUtcNow()));
         Assert.Equal("restart what has the replaced password: pod/bare", rig.Status.Message);
 
         Task PatchAsync(string patch) => rig.Api.For(new("joe", []))
@@ -333,7 +333,7 @@ public sealed class DatabaseChangeTests
         rig.Time.Advance(TimeSpan.FromHours(1));
         Assert.False(MayRelease());
 
-        bool MayRelease() => RotationController.MayRelease(rig.Server!, rig.Time.GetUtcNow());
+        bool MayRelease() => Rotations.RequestFor("shop", rig.Server!, rig.Time.GetUtcNow()) is not null;
     }
 
     [Fact]

@@ -4,6 +4,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.StorageClasses;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Planning;
 using ControlPlane.Databases.Running;
 using ControlPlane.Tests.ApiServer.Writes;
@@ -129,14 +130,14 @@ internal sealed class DatabaseRig
         }
     }
 
-    /// <summary>Runs an operation as a client does, and returns its failure or null.</summary>
+    /// <summary>Runs an operation as a client of 0.7 does, and returns its failure or null.</summary>
     /// <param name="bug">May replace the planner's step.</param>
-    public async Task<string?> RunClientAsync(string fields, Func<DatabaseWorld, DatabaseStep?>? bug = null)
+    public async Task<string?> RunClientAsync(string fields, Func<DatabaseWorld, OperationStep?>? bug = null)
     {
         var spec = JsonSerializer.Deserialize(
             new JsonObject { ["spec"] = SpecOf(fields) }, DatabaseServer.TypeInfo)!.Spec;
         var request = spec.Request ?? new DatabaseRequest { Action = DatabaseAction.Apply };
-        var outcome = new StepOutcome(DatabasePlanner.Begin(request, $"lock-{Api.Revision}"));
+        var outcome = new StepOutcome<DatabaseOperation>(DatabasePlanner.Begin(request, $"lock-{Api.Revision}"));
         try
         {
             for (var steps = 0; !outcome.HasEnded; steps++)

@@ -270,7 +270,7 @@ public sealed class DatabaseServerTests
         var rig = await DatabaseRig.StartAsync();
         rig.Patch($"metadata: {{labels: {{{AppLabels.App}: shop}}}}");
         var held = rig.Api.Create(Lease.Resource,
-            TestPipeline.Parse($"metadata: {{name: shop.release, labels: {{{DatabaseObjects.LockLabel}: x}}}}"));
+            TestPipeline.Parse($"metadata: {{name: shop.release, labels: {{{AppLabels.Lock}: x}}}}"));
         foreach (var kind in (ResourceDescriptor[])
             [Service.Resource, StatefulSet.Resource, PersistentVolumeClaim.Resource])
         {
@@ -283,30 +283,6 @@ public sealed class DatabaseServerTests
         rig.Api.Delete(held.Key);
         await rig.SettleAsync();
         Assert.Null(rig.Server);
-    }
-
-    [Theory]
-    [InlineData(false, 3)]
-    [InlineData(true, 1)]
-    public async Task An_earlier_client_cannot_destroy_the_database_of_a_manifest(bool isDeleted, int partCount)
-    {
-        var rig = await DatabaseRig.StartAsync();
-        if (isDeleted) rig.Delete();
-        await rig.SettleAsync();
-        var held = rig.Api.Create(Lease.Resource, TestPipeline.Parse("metadata: {name: shop.release}"));
-        ResourceDescriptor[] kinds = [Service.Resource, StatefulSet.Resource, PersistentVolumeClaim.Resource];
-        var parts = kinds.SelectMany(kind => rig.Api.All(kind)).ToList();
-        Assert.Equal(partCount, parts.Count);
-        foreach (var part in parts)
-        {
-            var error = Assert.Throws<ApiException>(() => rig.Api.Delete(part.Key));
-            Assert.Contains("use this release's client", error.Message);
-        }
-
-        var ofThisRelease = $"metadata: {{annotations: {{{DatabaseAnnotations.Delegated}: 'false'}}}}";
-        rig.Api.Patch(held.Key, TestPipeline.Parse(ofThisRelease));
-        foreach (var part in parts) rig.Api.Delete(part.Key);
-        Assert.Empty(rig.Api.All(StatefulSet.Resource));
     }
 
     [Theory]

@@ -2,6 +2,7 @@ using ControlPlane.Api.Kinds.DatabaseServers;
 using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Controllers.Runtime.Operations;
 using ControlPlane.Databases.Objects;
 using ControlPlane.Databases.Planning;
 
@@ -109,13 +110,13 @@ public sealed class DatabaseSimulationTests
         });
         Assert.StartsWith("data loss", error?.Message);
 
-        DatabaseStep? Planted(DatabaseWorld world) => world.Action switch
+        OperationStep? Planted(DatabaseWorld world) => world.Action switch
         {
             DatabaseAction.Apply when world.SharedHistory is { } history =>
                 MemberSteps.StopStandbys(world) ?? PatroniSteps.SetHistory(world, history, isSeed: true),
             DatabaseAction.Restore => DatabaseMembers.Added.FirstStep(
-                member => CommonSteps.Delete(PersistentVolumeClaim.Resource, world.ClaimOf(member))),
-            DatabaseAction.Upgrade => CommonSteps.Edit(
+                member => Steps.Delete(PersistentVolumeClaim.Resource, world.ClaimOf(member))),
+            DatabaseAction.Upgrade => Steps.Edit(
                 PersistentVolumeClaim.Resource, world.FindClaim("shop.postgres-18"), claim =>
                 {
                     ClaimSteps.SetVersion(claim, 18);

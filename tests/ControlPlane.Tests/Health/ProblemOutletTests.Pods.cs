@@ -1,8 +1,5 @@
 using ControlPlane.Api.Kinds.Jobs;
-using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Apps.Following;
-using ControlPlane.Apps.Locking;
 using ControlPlane.Apps.Releases;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
@@ -70,7 +67,7 @@ public sealed partial class ProblemOutletTests
         var kubeconfig = CommandRunner.WriteKubeconfig(scratch, $"{outlets.Server.Address}", Admin);
         var silent = new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null);
         using var cluster = new Cluster(KubeConfig.Load(kubeconfig).Resolve(), team, silent);
-        var job = await StoreAsync(cluster, $"spec: {{{node}{Containers}}}", status);
+        await StoreAsync(cluster, $"spec: {{{node}{Containers}}}", status);
 
         Assert.Contains(cause, (await RunAsync(Team, "status")).Output);
         Assert.Contains(cause, await OverviewAsync(Team));
@@ -78,11 +75,11 @@ public sealed partial class ProblemOutletTests
         // Below its summary, it prints the whole status.
         var description = (await RunAsync(Admin, "describe", "pod", "p", "-n", team)).Output;
         Assert.Contains(cause, description[..description.IndexOf("Namespace:", StringComparison.Ordinal)]);
-        Assert.Contains(cause, await FailureOfDeployAsync(cluster, job));
+        Assert.Contains(cause, await FailureOfDeployAsync(cluster));
         await FollowJobUntilAsync(cause, ["-n", team, "--kubeconfig", kubeconfig]);
     }
 
-    private static async Task<ResourceObject> StoreAsync(Cluster cluster, string spec, string status)
+    private static async Task StoreAsync(Cluster cluster, string spec, string status)
     {
         var stop = TestContext.Current.CancellationToken;
         var labels = $"labels: {{{JobMarkers.NameLabel}: train, {AppVersion.AppLabel}: shop, "
@@ -93,25 +90,16 @@ public sealed partial class ProblemOutletTests
         var pod = await CreateAsync(Pod.Resource, $"metadata: {{name: p, {labels}, ownerReferences: [{owner}], "
             + $"annotations: {{batch.kubernetes.io/job-completion-index: '0'}}}}, {spec}");
         await cluster.Client.MergePatchAsync(pod.Key, TestPipeline.Parse($"status: {{{status}}}"), stop, "status");
-        return job;
 
         Task<ResourceObject> CreateAsync(ResourceDescriptor kind, string members) => cluster.Client.CreateAsync(
             kind, cluster.Namespace, JsonBytes.Of(TestPipeline.Parse(members)), WriteQuery.Default, stop);
     }
 
-    // Runs the step of `deploy` that waits for a process.
-    private static async Task<string> FailureOfDeployAsync(Cluster cluster, ResourceObject job)
+    // What the planner of apps reports of a migration's pod.
+    private static async Task<string?> FailureOfDeployAsync(Cluster cluster)
     {
-        var stop = TestContext.Current.CancellationToken;
-        var lease = await cluster.Client.CreateAsync(Lease.Resource, cluster.Namespace,
-            JsonBytes.Of(TestPipeline.Parse("metadata: {name: lock}, spec: {}")), WriteQuery.Default, stop);
-        var store = new AppStore(cluster.Client, cluster.Namespace, "shop");
-        var context = new ReleaseContext(
-            store, cluster.Logs, "dana", TerminalWriter.Null, TerminalWriter.Null, TimeSpan.Zero);
-        var processes = new Dictionary<string, string> { [Procfile.Release] = "migrate" };
-        var app = new AppVersion("shop", cluster.Namespace, "i", processes, 8080);
-        var follower = new ProcessFollower(context, app, new ReleaseLock(cluster.Client, lease));
-        return (await Assert.ThrowsAsync<UserException>(() => follower.WaitAsync(Procfile.Release, job, stop))).Summary;
+        var pod = await cluster.Client.GetAsync<Pod>(cluster.Namespace, "p", TestContext.Current.CancellationToken);
+        return ProcessState.FailureOf(pod, Procfile.Release) ?? ProcessState.WaitingReasonOf(pod, Procfile.Release);
     }
 
     // `job run` follows its job in the same way.

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Text;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Apps.Operations;
+using ControlPlane.Cli.Apps.Operations;
 using ControlPlane.Harness;
 using ControlPlane.Health.Surveys;
 using ControlPlane.IngressProxy.Rules;

@@ -8,7 +8,7 @@ using System.Text;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Services;
-using ControlPlane.Apps.Sessions;
+using ControlPlane.Cli.Apps.Sessions;
 using ControlPlane.IngressProxy;
 using ControlPlane.IngressProxy.Certificates;
 using ControlPlane.IngressProxy.Listeners;

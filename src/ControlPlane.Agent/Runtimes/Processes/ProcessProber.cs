@@ -22,6 +22,8 @@ internal sealed class ProcessProber(IContainerAccess access, TimeProvider time, 
     // The output retained for the event message. The rest is read and discarded.
     private const int OutputSizeMaxBytes = 4096;
 
+    private readonly StartupCheck _startup = new(time, events);
+
     public async Task<string?> ProbeOnceAsync(
         Pod pod, int container, int attempt, Probe probe, CancellationToken cancellationToken)
     {
@@ -91,16 +93,15 @@ internal sealed class ProcessProber(IContainerAccess access, TimeProvider time, 
     private async Task<string?> ProbeHttpAsync(
         Pod pod, int container, HttpGetAction http, CancellationToken cancellationToken)
     {
-        var code = await HttpProbe.GetAsync(http, HostOf(pod, http.Host),
-            PortOf(pod.Spec.ContainerAt(container), http.Port), HttpProbe.ProbeUserAgent, cancellationToken);
+        var host = HostOf(pod, http.Host);
+        var port = PortOf(pod.Spec.ContainerAt(container), http.Port);
         if (http.IsStartupRequest)
         {
-            if (http.AcceptsAnyStatus || StartupRequest.Accepts(code)) return null;
-            var failure = $"Startup request failed: GET {http.Path} returned {code}";
-            events?.RecordEvent(pod, container, "Warning", "Unhealthy", failure);
-            return failure;
+            var (status, body) = await HttpProbe.GetOnceAsync(http, host, port, cancellationToken);
+            return _startup.Judge(pod, container, http, status, body);
         }
 
+        var code = await HttpProbe.GetAsync(http, host, port, HttpProbe.ProbeUserAgent, cancellationToken);
         if (code is >= 300 and < 400)
         {
             events?.RecordEvent(pod, container, "Warning", "ProbeWarning", string.Create(CultureInfo.InvariantCulture,

@@ -15,6 +15,9 @@ public static class AppLabels
     /// <summary>On a ConfigMap, the number of the release that it stores.</summary>
     public const string Release = "controlplane.dev/release";
 
+    /// <summary>On the Lease <c>APP.release</c>, under which the previous release's client changes an app.</summary>
+    internal const string Lock = "controlplane.dev/release-lock";
+
     /// <summary>On a database's StatefulSet, pod, claim and other objects: <c>postgres</c> or <c>redis</c>.</summary>
     internal const string Database = "controlplane.dev/database";
 

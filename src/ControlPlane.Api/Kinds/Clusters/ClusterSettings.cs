@@ -16,6 +16,9 @@ internal sealed class ClusterSettings
     public const string VersionLevelKey = "version-level";
     public const string MigrationsKey = "migrations";
 
+    /// <summary>The <see cref="MigrationCount"/> at which every app has its App.</summary>
+    public const int AppsAdoptedAt = 6;
+
     // Caches keep one view for each revision of an object, so each revision is parsed once.
     private static readonly ConditionalWeakTable<ConfigMap, ClusterSettings> Parsed = [];
 

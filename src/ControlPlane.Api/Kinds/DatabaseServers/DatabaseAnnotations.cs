@@ -33,9 +33,6 @@ internal static class DatabaseAnnotations
     /// <summary>The last word of <see cref="MayRestart"/> if the requester may also release apps.</summary>
     public const string MayRelease = "releases";
 
-    /// <summary>
-    /// On an app's lock: <c>true</c> if its holder leaves the databases to the controller, which otherwise pauses. The
-    /// lock of an earlier client lacks it.
-    /// </summary>
+    /// <summary>On <see cref="Apps.AppLabels.Lock"/>: <c>true</c> unless the controller must pause.</summary>
     public const string Delegated = "controlplane.dev/database-delegated";
 }

@@ -71,8 +71,10 @@ internal sealed record DatabaseServerStatus
 }
 
 /// <summary>The progress of an operation.</summary>
-internal sealed record DatabaseOperation
+internal sealed record DatabaseOperation : IOperation
 {
+    private const int NotesMax = 30;
+
     /// <summary>Distinguishes it from all others.</summary>
     public string Id { get; init => field = value ?? ""; } = "";
 
@@ -118,6 +120,12 @@ internal sealed record DatabaseOperation
     /// <summary>Whether another operation must wait for it. Otherwise that one replaces it.</summary>
     [JsonIgnore]
     public bool IsExclusive => Stage != DatabaseStage.Converging;
+
+    IOperation IOperation.WithNote(string note) =>
+        Notes.Contains(note) || Notes.Length >= NotesMax ? this : this with { Notes = Notes.Add(note) };
+
+    IOperation IOperation.WithWait(string? reason, DateTimeOffset? since) =>
+        this with { WaitingFor = reason, WaitingSince = since };
 }
 
 /// <summary>The values of <see cref="DatabaseOperation.Stage"/>. Every operation ends by converging.</summary>

@@ -33,7 +33,7 @@ internal static class Revisions
     /// <summary>On a Deployment, a failed revision to delete from its history once it has no pods.</summary>
     public const string Discarded = "controlplane.dev/discarded-revision";
 
-    /// <summary>The records of an app's release, which describe only the object that they are on (ADR 137).</summary>
+    /// <summary>The records of an unfinished change, which describe only the object that they are on.</summary>
     public const string ReleaseUndo = "controlplane.dev/release-undo",
         ReleasePending = "controlplane.dev/release-pending";
 
@@ -41,7 +41,7 @@ internal static class Revisions
     private static readonly HashSet<string> NotCopied =
         ["kubectl.kubernetes.io/last-applied-configuration", Revision, History, DesiredReplicas, MaxReplicas,
             "deprecated.deployment.rollback.to", RollbackOnFailure, TraceAnnotation.Name,
-            Discarded, ReleaseUndo, ReleasePending, Completed, Failed];
+            Discarded, Apps.AppAnnotations.Operation, ReleaseUndo, ReleasePending, Completed, Failed];
 
     /// <summary>Returns the object's revision, or 0 if it has none.</summary>
     public static long Of(IResource item) => Number(item, Revision) ?? 0;

@@ -44,6 +44,7 @@ public sealed partial class EscapingTests(HostileCluster cluster) : IClassFixtur
         "backup setup", "backup now", "backup disable",
         "backup histories", "backup grant a.b --to a", "backup recover", "backup resume", "volume erase kept-1",
         "deploy FILES --name web --from FILES/image.tar --command serve", "image push FILES/image.tar --name a:b",
+        "app abort -a web",
         "app rollback -a web", "app config set A=b -a web", "app config unset A -a web", "app scale web=1 -a web",
         "app logs -a web", "app run true -a web", "app promote --to other -a web", "app destroy -a web --confirm web",
         "app rules -a web", "app password on -a web", "app password off -a web", "app allowlist set ::1 -a web",

@@ -6,10 +6,12 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Wire;
+using ControlPlane.Apps.Releases;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Harness;
 using ControlPlane.Harness.Images;
 using ControlPlane.Tests.ApiServer;
+using ControlPlane.Tests.Apps;
 using ControlPlane.Tests.Controllers.Robustness;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -125,7 +127,8 @@ public sealed class HostileCluster : IAsyncLifetime
             """);
         var record = Parse("{number: 1, description: $TEXT, user: $TEXT, image: $TEXT, processes: {'': $TEXT}}");
         release["data"] = new JsonObject { ["release.json"] = record.ToJsonString() };
-        await CreateHostileAsync(release, generates: false);
+        release["apiVersion"] = "v1";
+        await AppRig.RecordAsync(new AppStore(Client, "default", "web"), release);
         await CreateHostileAsync(
             Parse("{kind: Secret, metadata: {name: web-env}, stringData: {KEY: $TEXT}}"), generates: false);
     }

@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using ControlPlane.Cli.Runtime;
 using ControlPlane.Cli.Runtime.Follow;
+using ControlPlane.Client.Http;
 
 namespace ControlPlane.Tests.Cli.Follow;
 
@@ -40,7 +41,7 @@ public sealed class HistoryPrinterTests
         var tail = await lines.WithinBudget(HistoryTail.ServerBytesMax)
             .ToListAsync(TestContext.Current.CancellationToken);
         Assert.Equal(31, tail.Count(line => !line.IsNotice));
-        Assert.StartsWith("earlier lines are left out", HistoryPrinter.Describe(tail[^1]));
+        Assert.StartsWith("earlier lines are left out", tail[^1].Describe());
     }
 
     [Fact]
