@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Net.WebSockets;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Cli.Runtime;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Cli.Jobs;
 

@@ -101,8 +101,11 @@ internal sealed class DashboardApps(IDashboardUser user, ILogHistory history) : 
 
     private AppStore StoreOf(AppKey app) => new(user.Client, app.Namespace, app.Name);
 
-    private AppRequests RequestsOf(AppKey app) =>
-        new(StoreOf(app), new(StoreOf(app), this, TerminalWriter.Null, TerminalWriter.Null), RolloutTimeout);
+    private AppRequests RequestsOf(AppKey app)
+    {
+        var report = new ReleaseReport(StoreOf(app), this, TerminalWriter.Null, TerminalWriter.Null);
+        return new(StoreOf(app), report, RolloutTimeout);
+    }
 
     // The report of a failed rollback quotes the last lines of a process.
     IAsyncEnumerable<HistoryLine> ILogHistory.ReadAsync(HistoryQuery query, CancellationToken cancellationToken)

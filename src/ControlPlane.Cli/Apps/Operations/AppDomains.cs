@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Apps;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Apps.Releases;
+using ControlPlane.Apps.Requests;
 using ControlPlane.Apps.Settings;
 using ControlPlane.Apps.Versions;
 using ControlPlane.Cli.Apps.Sessions;
@@ -46,7 +47,7 @@ internal static class AppDomains
         {
             var hosts = change(await HostsAsync(store, stop));
             RequireKeptByDeploy((await store.CurrentAsync(stop)).Version with { Hosts = hosts });
-            return new(new() { Action = AppAction.Configure, Description = description, Hosts = [.. hosts] });
+            return new AppWrite(new() { Action = AppAction.Configure, Description = description, Hosts = [.. hosts] });
         }, stop);
         await app.AnnounceAsync(release, stop);
     }

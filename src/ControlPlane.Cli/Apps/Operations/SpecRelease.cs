@@ -53,7 +53,8 @@ internal sealed class SpecRelease(AppSession app, CancellationToken stop)
         var result = await _requests.RunAsync(async () =>
         {
             version = await prepare();
-            return new(new() { Action = AppAction.Deploy, Description = description }, await SpecOfAsync(version));
+            var request = new AppRequest { Action = AppAction.Deploy, Description = description };
+            return new(request, await SpecOfAsync(version));
         }, stop);
         await BackupRequests.CheckAllAsync(app.Store, version!, app.Terminal.Out, app.Terminal.Error, stop);
         return (result, version!);

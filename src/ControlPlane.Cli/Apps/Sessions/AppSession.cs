@@ -24,7 +24,8 @@ internal sealed record AppSession(Cluster Cluster, AppStore Store, Terminal Term
 
     private LogHistoryClient History => new(Cluster.Connection);
 
-    public AppRequests NewRequests() => new(Store, new(Store, History, Terminal.Out, Terminal.Error), Timeout);
+    public AppRequests NewRequests() =>
+        new(Store, new ReleaseReport(Store, History, Terminal.Out, Terminal.Error), Timeout);
 
     /// <summary>Returns the last lines of a container, each indented.</summary>
     public async Task<List<string>> LogOfAsync(Pod? pod, string container, CancellationToken stop) =>
