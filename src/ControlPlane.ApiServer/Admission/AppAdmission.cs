@@ -1,31 +1,20 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Apps;
-using ControlPlane.Api.Kinds.Clusters;
-using ControlPlane.Api.Kinds.Deployments;
-using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
-using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>
-/// Requires of an App's writer what its controller does for them, and keeps other ways of making a release from running
-/// beside the controller (ADR 137).
-/// </summary>
+/// <summary>Requires of an App's writer what its controller does for them (ADR 137).</summary>
 /// <param name="problemOf">Returns why the settings of a spec are invalid, or null.</param>
-internal sealed class AppAdmission(IAuthorizer authorizer, VersionGate versions, Func<JsonObject, string?> problemOf)
-    : AdmissionPlugin
+internal sealed class AppAdmission(IAuthorizer authorizer, Func<JsonObject, string?> problemOf) : AdmissionPlugin
 {
-    private const int LevelOfApps = 9;
-
-    public override bool Handles(in AdmissionTarget target) =>
-        target.Resource == App.Resource || (target.Resource == Lease.Resource && target.CreatesObject);
+    public override bool Handles(in AdmissionTarget target) => target.Resource == App.Resource;
 
     public override void Mutate(AdmissionRequest request)
     {
-        if (request.Resource != App.Resource || !request.Target.WritesObject) return;
+        if (!request.Target.WritesObject) return;
         var isChanged = ChangesSpec(request) || NewRequestOf(request) is not null;
         var user = isChanged ? request.Caller.Name : request.OldObject.Annotation(AppAnnotations.ChangedBy);
         request.Object!.Annotate(AppAnnotations.ChangedBy, user);
@@ -34,11 +23,6 @@ internal sealed class AppAdmission(IAuthorizer authorizer, VersionGate versions,
     public override void Validate(AdmissionRequest request)
     {
         if (ReferenceEquals(request.Caller, Caller.Server)) return;
-        if (request.Resource == Lease.Resource)
-        {
-            CheckLock(request);
-            return;
-        }
 
         // Not even an administrator, because the status decides which records are run.
         if (request.Subresource is not null || SetsAdopting(request))
@@ -50,7 +34,6 @@ internal sealed class AppAdmission(IAuthorizer authorizer, VersionGate versions,
         var rights = RightsFor(request).SelectMany(right => right.RequestsIn(request.Namespace));
         authorizer.RequireAll(request.Caller, rights.Distinct());
         if (request.Object.Object("spec") is not { } spec) return;
-        if (request.Target.CreatesObject) RequireAdopted(request);
         if (ChangesSpec(request) && problemOf(spec) is { } problem)
         {
             var check = ObjectCheck.Of(request.Object!);
@@ -118,24 +101,4 @@ internal sealed class AppAdmission(IAuthorizer authorizer, VersionGate versions,
 
     private static IEnumerable<DelegatedRight> Release(IEnumerable<string> parts) =>
         DelegatedRights.Release.Concat(parts.SelectMany(DelegatedRights.OfAppPart));
-
-    // A new App would not know the releases of an app that is about to be adopted.
-    private void RequireAdopted(AdmissionRequest request)
-    {
-        var isPending = request.View.Settings().MigrationCount < ClusterSettings.AppsAdoptedAt;
-        if (!isPending || versions.Floor < LevelOfApps) return;
-        var prefix = ObjectKeys.Of(Deployment.Resource, request.Namespace, $"{request.Name}-");
-        var deployments = request.View.Range(prefix, ObjectKeys.EndOf(prefix)).Select(StoredObjects.ToDocument);
-        if (!deployments.Any(one => one.Text("metadata", "labels", AppLabels.App) == request.Name)) return;
-        throw ApiErrors.Forbidden(request.Resource, request.Name,
-            "the upgrade has not adopted this app yet; try again, or see `controlplane status`");
-    }
-
-    private void CheckLock(AdmissionRequest request)
-    {
-        if (request.Object.At("metadata", "labels", AppLabels.Lock) is null) return;
-        if (versions.Floor < LevelOfApps) return;
-        throw ApiErrors.Forbidden(request.Resource, request.Name,
-            "this cluster makes the releases of apps itself; upgrade controlplane on this host, and try again");
-    }
 }

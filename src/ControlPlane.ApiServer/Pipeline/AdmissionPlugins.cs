@@ -40,7 +40,8 @@ internal static class AdmissionPlugins
         new IngressPolicyAdmission(pipeline.Context),
         new LocalVolumeAdmission(pipeline.Authorizer),
         new DatabaseAdmission(pipeline.Authorizer),
-        new AppAdmission(pipeline.Authorizer, pipeline.Context.Versions, spec => pipeline.CheckApp?.Invoke(spec)),
+        new AppAdmission(pipeline.Authorizer, spec => pipeline.CheckApp?.Invoke(spec)),
+        new AppUpgradeAdmission(pipeline.Context.Versions),
         new HoldAdmission(pipeline.Context),
         new VersionLevelAdmission(pipeline.Context.Versions, pipeline.Context.Time, FieldLevels.BuiltIn.Of),
 

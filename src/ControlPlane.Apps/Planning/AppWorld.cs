@@ -18,7 +18,7 @@ internal sealed class AppWorld(App app, AppOperation operation, ObjectSnapshot s
 {
     private const int DefaultTimeoutSeconds = 300;
 
-    // Anyone who may write a ConfigMap can forge a record with any number.
+    // A forged record can have any number.
     private const int InheritedNumberMax = 1_000_000;
 
     public App App => app;

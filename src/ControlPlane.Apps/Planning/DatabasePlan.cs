@@ -21,7 +21,7 @@ internal sealed record DatabasePlan(
     public string? FailureOfOthersEdit =>
         KeepsSpec && !DatabaseEdit.AreEqual(Database.Spec, Edit.Wanted) ? Server!.Status.SettingsFailure : null;
 
-    /// <summary>Whoever has added the replicas to the object has also chosen their image.</summary>
+    /// <summary>A user who has added the replicas to the object has also chosen their image.</summary>
     public bool NeedsMemberImage => Database.IsReplicated && FailureOfOthersEdit is null
         && (Edit.Wanted.Replicas == Database.Spec.Replicas
             || Server?.Spec.Image != Database.Spec.Image || Server?.Spec.Replicas != Database.Spec.Replicas);

@@ -4,7 +4,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Runtime.Operations;
 
-/// <summary>What a planner does next. Whoever runs it may stop after any write.</summary>
+/// <summary>What a planner does next. Its runner may stop after any write.</summary>
 internal closed record OperationStep
 {
     /// <summary>A line for the user.</summary>

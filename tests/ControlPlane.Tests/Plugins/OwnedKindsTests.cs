@@ -20,6 +20,8 @@ public sealed class OwnedKindsTests(ServerFixture server) : IClassFixture<Server
     // Each sets the fields that require the most rights.
     private static readonly Dictionary<string, string> Specs = new()
     {
+        ["apps"] = "image: a, processes: {web: a, release: a}, settings: {databases: {redis: {version: 7}}, "
+            + "processes: {web: {volumes: {a: {path: /a}}}}, schedules: {b: {schedule: '@daily', command: b}}}",
         ["databaseservers"] = "engine: postgres, version: 17, source: {backup: data-0.postgres-17.at-latest}",
         ["frameworks"] = "tasks: 0, resources: {cpu: 1}",
         ["volumebackups"] = "claim: data",

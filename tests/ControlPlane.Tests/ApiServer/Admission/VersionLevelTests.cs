@@ -98,6 +98,7 @@ public sealed class VersionLevelTests : IAsyncLifetime
         [
             "src/ControlPlane.Replica/", "src/ControlPlane.Server/Migrations/", "src/ControlPlane.Cli/Setup/Upgrade",
             "src/ControlPlane.ApiServer/Admission/VersionLevelAdmission.cs",
+            "src/ControlPlane.ApiServer/Admission/AppUpgradeAdmission.cs",
         ];
         var comparing = Repository.Files("src", ".cs").Where(path => Regex.IsMatch(
             Repository.Read(path), @"(VersionFloor|[vV]ersions\.Floor|VersionLevel)(\(\))?:? [<>]"));

@@ -29,6 +29,7 @@ public sealed class WarningReasonsTests
         ["NetworkWarnings.cs"] = ("Agent/Networking", $"(BudgetExceeded = |spec.ports\", ){Literal}"),
         ["HeldSchedules.cs"] = ("Api/Kinds/CronJobs", $"\\bReason = {Literal}"),
         ["GpuSupervisor.cs"] = ("Api/Kinds/Pods", $"\\b(Idle|OverFraction) = {Literal}"),
+        ["StartupCheck.cs"] = ("Api/Kinds/Pods", $"\\bRejectedReason = {Literal}"),
         ["VolumeWorker.cs"] = ("Agent/Volumes/External", "\"(?<reason>Failed\\w+)\""),
 
         // Their callers are among the calls above, or the reason is also in the pod's status.
