@@ -17,6 +17,9 @@ internal sealed class AppRequests(AppStore store, ReleaseReport report, TimeSpan
 {
     private static readonly WriteQuery Query = new("controlplane-deploy");
 
+    // A server that has never responded is more likely a wrong address than an election.
+    private bool _hasConnected;
+
     public AppStore Store => store;
 
     private static TimeProvider Time => TimeProvider.System;
@@ -224,9 +227,11 @@ internal sealed class AppRequests(AppStore store, ReleaseReport report, TimeSpan
         {
             try
             {
-                return await store.Client.FindAsync(Key, stop);
+                var found = await store.Client.FindAsync(Key, stop);
+                _hasConnected = true;
+                return found;
             }
-            catch (Exception failure) when (IsPassing(failure) && Time.GetElapsedTime(started) < timeout)
+            catch (Exception error) when (_hasConnected && IsPassing(error) && Time.GetElapsedTime(started) < timeout)
             {
                 await Task.Delay(AppStore.PollInterval * 5, Time, stop);
             }
