@@ -22,7 +22,7 @@ internal static class ReaderSteps
     public static OperationStep? Restart(DatabaseWorld world)
     {
         if (world.Request.Action != DatabaseAction.Rotate) return null;
-        var grant = world.Server!.Metadata.Annotations?.GetValueOrDefault(DatabaseAnnotations.MayRestart)?.Split(' ');
+        var grant = world.Server?.Metadata.Annotations?.GetValueOrDefault(DatabaseAnnotations.MayRestart)?.Split(' ');
         if (grant is null || grant[0] != world.Request.Token || !HasPublishedNewPassword(world)) return null;
         return Workloads.Where(resource => grant.Contains(resource.Plural)).FirstStep(
             resource => world.Readers.All(resource).FirstStep(workload => Restart(world, resource, workload)));
