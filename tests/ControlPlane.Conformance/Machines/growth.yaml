@@ -75,6 +75,7 @@ seeds:
 - {apiVersion: controlplane.dev/v1, kind: VolumeBackup, metadata: {name: plain}, spec: {claim: absent}}
 - {apiVersion: controlplane.dev/v1, kind: VolumeRestore, metadata: {name: plain}, spec: {claim: absent, backup: absent}}
 - {apiVersion: controlplane.dev/v1, kind: DatabaseServer, metadata: {name: plain}, spec: {engine: postgres, version: 17, cpu: 1k}}
+- {apiVersion: controlplane.dev/v1, kind: App, metadata: {name: plain}, spec: {image: absent}}
 - {apiVersion: controlplane.dev/v1, kind: Framework, metadata: {name: plain}, spec: {tasks: 1, resources: {cpu: 1m}}}
 - {apiVersion: scheduling.k8s.io/v1beta1, kind: PodGroup, metadata: {name: plain}, spec: {schedulingPolicy: {gang: {minCount: 2}}}}
 - apiVersion: scheduling.k8s.io/v1beta1
@@ -189,6 +190,7 @@ references:
 # What they contain is not grown either.
 fixed:
   ObjectMeta.managedFields: the server writes it
+  AppSpec.request: its size is limited as a whole
   ServiceSpec.clusterIPs: one address
   ServiceSpec.ipFamilies: IPv4 only
   PodSpec.ephemeralContainers: not on create
