@@ -26,7 +26,8 @@ public sealed partial class DatabaseTests
             RunAsync($"export CONTROLPLANE_REGISTRIES={Mirrors}; {Push}", exitCode);
 
         await RunAsync("git init -q");
-        Assert.Matches("(?s)Applying sessions.0001_initial.*postgres: backed up", await PushAsync());
+        Assert.Contains("Applying sessions.0001_initial", await PushAsync());
+        await PrintsAsync("controlplane get volumebackups", $"shop.postgres-{postgres} +Succeeded");
         await WaitForCertificateAsync("shop.test", ca);
         Assert.Equal("users: ", await FetchAsync("shop.test", ca));
 
