@@ -14,7 +14,7 @@ public sealed class AppManifestTests(ITestOutputHelper output) : IAsyncDisposabl
         _app.Registry.Add("library/busybox", BusyBoxImage.Build());
         await _app.StartAsync();
         _app.Write("Appfile.yaml", "{from: busybox, hosts: [shop.test], processes: {web: {drain: 1s}}}");
-        _app.Write("Procfile", "web: echo $COLOR >/tmp/index.html; exec busybox httpd -f -p $PORT -h /tmp");
+        _app.Write("Procfile", "web: echo $COLOR >index.html; exec busybox httpd -f -p $PORT");
         await _app.RunAsync(0, "app", "config", "set", "-a", "shop", "COLOR=red");
         await _app.ShellAsync("$CLI deploy shop --manifest >shop.yaml");
         Assert.Contains("No resources", await _app.RunAsync(0, "get", "apps"));
