@@ -131,7 +131,7 @@ internal sealed class AppAdoption(AppStore store, CancellationToken stop)
         }
     }
 
-    // A client wrote a record ahead, which stands unless its release was committed.
+    // A client wrote a record ahead, which applies unless its release was committed.
     private static IEnumerable<AppOperation> FailuresIn(ResourceObject? journal, IReadOnlyList<ResourceObject> maps) =>
         from entry in journal?.ToDocument().Object("data") ?? []
         let record = ParseOrNull(entry.Value.Text())
